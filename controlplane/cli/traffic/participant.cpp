@@ -174,7 +174,7 @@ Status Participant::wait_until(std::uint64_t deadline_ns, const Done& is_done) {
   return {};
 }
 
-Result<agent::Affected> Participant::outcome_of(agentlib::Selectors::Job job,
+Result<agent::Affected> Participant::outcome_of(agentlib::Selectors::OperationId job,
                                                 std::string_view doing) {
   std::optional<agentlib::Selectors::Outcome> outcome;
   // The session ends every job in time.

@@ -104,7 +104,7 @@ class Participant {
   std::size_t send_sealed(std::span<const agent::Outgoing> messages);
   void unregister();
   std::unexpected<Error> no_answer(std::string_view doing) const;
-  Result<agent::Affected> outcome_of(agentlib::Selectors::Job job, std::string_view doing);
+  Result<agent::Affected> outcome_of(agentlib::Selectors::OperationId job, std::string_view doing);
   template <class Done>
   Status wait_until(std::uint64_t deadline_ns, const Done& is_done);
   Status step(std::uint64_t deadline_ns);

@@ -78,8 +78,9 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   bool join(MessagePtr& first);
   void accept_parts();
   // Publish/subscribe (publishing.cpp).
-  Selectors::Job change_selectors(agent::SelectorChanges changes, std::uint64_t deadline_ns);
-  Status await_change(Selectors::Job job);
+  Selectors::OperationId change_selectors(agent::SelectorChanges changes,
+                                          std::uint64_t deadline_ns);
+  Status await_change(Selectors::OperationId job);
   Result<agent::Affected> affected(std::vector<Id> selectors, std::uint64_t deadline_ns);
   // Returns a number for await_publication(), which must be called once.
   std::uint64_t publish(std::vector<std::string> selectors, RecordOptions options);
@@ -191,7 +192,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   void compress_for(CallOptions& options);
   std::uint64_t submit(CallOptions&& options, std::uint64_t now_ns);
   std::optional<Event> wait_for(Lock& lock, std::uint64_t call, std::uint64_t deadline_ns);
-  Selectors::Outcome wait_for_job(Lock& lock, Selectors::Job job);
+  Selectors::Outcome wait_for_job(Lock& lock, Selectors::OperationId job);
   // `me`: nullptr for the library's thread.
   void read(Lock& lock, std::uint64_t deadline_ns, Waiter* me);
   void leave();
@@ -245,9 +246,9 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::uint32_t writers_ = 0;  // threads that wait for room, or for a part
   std::unordered_map<std::uint64_t, Awaited> awaited_;  // by call
   std::unordered_map<std::uint64_t, std::shared_ptr<Publication>> publications_;
-  std::unordered_set<Selectors::Job> changes_;  // that no thread waits for yet
-  std::uint64_t records_ = 0;                   // that were published or queued
-  Fifo<std::uint64_t> ready_calls_;             // calls to report to the event loop
+  std::unordered_set<Selectors::OperationId> changes_;  // that no thread waits for yet
+  std::uint64_t records_ = 0;                           // that were published or queued
+  Fifo<std::uint64_t> ready_calls_;                     // calls to report to the event loop
   // Eventfds that wake the program and the library's thread. With a common one, a thread could
   // consume the other's wake-up.
   UniqueFd wake_;

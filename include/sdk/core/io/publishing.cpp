@@ -5,7 +5,8 @@
 
 namespace sluice::agentlib {
 
-Selectors::Job Core::change_selectors(agent::SelectorChanges changes, std::uint64_t deadline_ns) {
+Selectors::OperationId Core::change_selectors(agent::SelectorChanges changes,
+                                              std::uint64_t deadline_ns) {
   const std::lock_guard guard(mutex_);
   const std::uint64_t now = monotonic_ns();
   const auto job = session_.selectors().change(std::move(changes), deadline_ns, now);
@@ -14,7 +15,7 @@ Selectors::Job Core::change_selectors(agent::SelectorChanges changes, std::uint6
   return job;
 }
 
-Status Core::await_change(Selectors::Job job) {
+Status Core::await_change(Selectors::OperationId job) {
   Lock lock(mutex_);
   if (changes_.erase(job) == 0)
     return fail(ErrorCode::kInvalidArgument, "there is no open change of selectors with this id");
@@ -29,7 +30,7 @@ Result<agent::Affected> Core::affected(std::vector<Id> selectors, std::uint64_t 
 }
 
 // The session ends every job in time.
-Selectors::Outcome Core::wait_for_job(Lock& lock, Selectors::Job job) {
+Selectors::Outcome Core::wait_for_job(Lock& lock, Selectors::OperationId job) {
   go_on(monotonic_ns());
   Waiter me;
   me.wants_answer = true;

@@ -72,7 +72,7 @@ class SubscriberCache {
     bool is_provisional = false;
   };
   struct Lookup {
-    Selectors::Job job = 0;
+    Selectors::OperationId job = 0;
     Lease lease;
     std::vector<std::string> texts;
     std::string record_key;  // is empty unless the texts are those of one record

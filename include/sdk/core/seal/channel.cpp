@@ -46,7 +46,7 @@ bool Channel::seal(Datagram& datagram, std::vector<std::byte>& buffer, Gcm& ciph
   e.version_and_length += sizeof(SealOption) / kHeaderUnitBytes;
   if (hides) e.flags |= message_flag::kEncrypted;
   SealOption option;
-  option.head.channel.set(its_number);
+  option.head.channel.set(peer_number);
   option.head.counter.set(sent);
 
   std::byte* all = room_in(buffer, piece_at + piece.size());

@@ -41,10 +41,10 @@ struct Channel {
   noise::Keys keys;
   std::shared_ptr<const Caller> caller;
   std::uint32_t number = 0;  // by which the other agent names it
-  std::uint32_t its_number = 0;
+  std::uint32_t peer_number = 0;
   std::uint64_t incarnation = 0;  // of the other agent
   std::uint32_t features = 0;     // of the other agent
-  std::uint32_t edition = 0;      // see Vouchers::edition()
+  std::uint32_t edition = 0;      // see VoucherKeeper::edition()
   std::uint64_t made_ns = 0;
   std::uint64_t renew_ns = 0;
   std::uint64_t end_ns = 0;

@@ -38,7 +38,7 @@ Channels::Channels(Engine& engine, Session& session)
   const std::string& name = session.identity().name;
   engine.sealing().service = name.substr(0, name.rfind('/'));
   engine.access().consult(*this);
-  follow(0);
+  refresh(0);
 }
 
 std::shared_ptr<const std::string> Channels::capability_of(std::uint64_t id_begin) const {
@@ -49,11 +49,11 @@ bool Channels::may_answer(const Caller* member, std::string_view capability) con
   const std::uint16_t own_tenant = session_.identity().tenant;
   const std::uint16_t tenant = member != nullptr ? member->claims().tenant : own_tenant;
   if (capability == jobs::kCapability) {
-    if (const Trust* own = session_.trust().find(own_tenant); own != nullptr && own->has_jobs)
+    if (const TenantTrust* own = session_.trust().find(own_tenant); own != nullptr && own->has_jobs)
       return member != nullptr && tenant == own_tenant && member->service == jobs::kDaemonService;
   }
   if (tenant == own_tenant) return true;
-  const Trust* trust = session_.trust().find(tenant);
+  const TenantTrust* trust = session_.trust().find(tenant);
   return trust != nullptr && std::ranges::any_of(trust->offers, [&](const std::string& offer) {
            return agent::detail::fits_offer(offer, capability);
          });
@@ -70,22 +70,22 @@ std::uint64_t Channels::time_of(std::uint64_t epoch_s) const noexcept {
 
 // An agent without a voucher waits for one, unless its router does not support encryption, as after
 // a downgrade.
-void Channels::follow(std::uint64_t now_ns) {
+void Channels::refresh(std::uint64_t now_ns) {
   if (now_ns >= links_.next_ns())
     engine_.tally().count(Counter::kDroppedHandshake, links_.sweep(Engine::kForgetNs, now_ns));
   const TrustKeeper& trust = session_.trust();
-  followed_ = trust.changes();
-  vouchers_.follow();
+  trust_changes_ = trust.changes();
+  vouchers_.refresh();
   const bool has_voucher = vouchers_.key(epoch_s(now_ns)) != nullptr;
   const bool is_pending = trust.is_pending(now_ns);
   const bool lacks_voucher = trust.seal() != Seal::kOff && !has_voucher;
-  follow_ns_ = has_voucher ? time_of(vouchers_.until_s()) : kNever;
+  refresh_ns_ = has_voucher ? time_of(vouchers_.until_s()) : kNever;
   if (is_pending || lacks_voucher)
-    follow_ns_ = now_ns + kCalmlyNs;  // the clock may have been wrong
+    refresh_ns_ = now_ns + kSlowRetryNs;  // the clock may have been wrong
   const bool cannot_seal = trust.seal() == Seal::kOffered && lacks_voucher && !trust.router_seals();
   engine_.set_seal(cannot_seal ? Seal::kOff : trust.seal());
   EngineOptions& options = engine_.options();
-  const Trust* own = trust.find(session_.identity().tenant);
+  const TenantTrust* own = trust.find(session_.identity().tenant);
   options.features &= ~agent_feature::kMustSeal;
   if (own != nullptr && own->seal == Seal::kRequired) options.features |= agent_feature::kMustSeal;
   engine_.sealing().is_readable = vouchers_.is_readable();
@@ -113,7 +113,7 @@ bool Channels::seal(Datagram& datagram, std::vector<std::byte>& buffer, std::uin
   link->used_ns = now_ns;
   if (now_ns >= channel->renew_ns || channel->sent >= Channel::kRenewCount ||
       channel->edition != vouchers_.edition()) {
-    greet(e.destination, *link, 0, kCalmlyNs, now_ns);
+    send_hello(e.destination, *link, 0, kSlowRetryNs, now_ns);
   }
   return channel->seal(datagram, buffer, sealing_);
 }
@@ -125,7 +125,7 @@ bool Channels::sends_plaintext(const Datagram& datagram, std::uint64_t now_ns) {
   const std::optional<bool> seals = is_required() ? true : engine_.peer_seals(to);
   if (!seals.value_or(datagram.head.frame.kind() == FrameKind::kPiece)) return true;
   if (seals.has_value()) {
-    greet(to, links_.use(to, now_ns), 0, kSoonNs, now_ns);
+    send_hello(to, links_.use(to, now_ns), 0, kFastRetryNs, now_ns);
   } else {
     engine_.probe(to, now_ns);  // The answer contains the agent's features.
   }
@@ -134,24 +134,25 @@ bool Channels::sends_plaintext(const Datagram& datagram, std::uint64_t now_ns) {
 
 // ---- Receiving.
 
-bool Channels::sort(Bytes datagram, std::uint64_t now_ns) {
+bool Channels::classify(Bytes datagram, std::uint64_t now_ns) {
   const auto in = parse(datagram);
   if (!in || is_for_another(in->envelope, engine_.options().self)) return false;
   if (!has_frame(*in) || is_mirrored(in->envelope)) {
     if (!is_required()) return false;
     // Nothing repeats a post, so both agents should learn at once which of them is behind.
     engine_.tally().lose(Counter::kDroppedClear);
-    doubt_setting(in->envelope, now_ns);
-    greet(in->envelope.source, links_.use(in->envelope.source, now_ns), 0, kCalmlyNs, now_ns);
+    recheck_seal_mode(in->envelope, now_ns);
+    send_hello(in->envelope.source, links_.use(in->envelope.source, now_ns), 0, kSlowRetryNs,
+               now_ns);
     return true;
   }
   if (!is_required() && shows(load<Frame>(in->payload.data()), agent_feature::kMustSeal) == true)
-    doubt_setting(in->envelope, now_ns);
+    recheck_seal_mode(in->envelope, now_ns);
   const Bytes header = datagram.first(in->envelope.header_bytes());
   if (const Bytes seal = find_option(header, OptionKind::kSeal); seal.size() == sizeof(SealOption))
     return take_sealed(*in, header, seal, now_ns), true;
   if (!find_option(header, OptionKind::kHello).empty()) {
-    is_on() ? take_hello(*in, now_ns) : doubt_setting(in->envelope, now_ns);
+    is_on() ? take_hello(*in, now_ns) : recheck_seal_mode(in->envelope, now_ns);
     return is_on();  // the answer to the probe says that this agent does not seal
   }
   if (const Bytes welcome = find_option(header, OptionKind::kWelcome); !welcome.empty())
@@ -173,7 +174,8 @@ void Channels::take_sealed(Received in, Bytes header, Bytes option, std::uint64_
   const auto seal = load<ChannelOption>(option.data());
   SealLink* link = links_.find(in.envelope.source);
   Channel* channel = link == nullptr ? nullptr : link->find(seal.channel.get(), now_ns);
-  if (channel == nullptr) return take_stray({in.envelope, load<Frame>(in.payload.data())}, now_ns);
+  if (channel == nullptr)
+    return take_unknown_channel({in.envelope, load<Frame>(in.payload.data())}, now_ns);
   const std::uint64_t counter = seal.counter.get();
   if (!channel->received.is_new(counter)) return engine_.tally().count(Counter::kDroppedReplay);
   const auto payload = counter < Channel::kMostCount
@@ -198,13 +200,13 @@ void Channels::take_sealed(Received in, Bytes header, Bytes option, std::uint64_
 
 // A sealed datagram for a channel that this program has forgotten, or never had. Its sender learns
 // of a restart as without sealing, by a refusal that names the packet.
-void Channels::take_stray(const Datagram::Head& head, std::uint64_t now_ns) {
+void Channels::take_unknown_channel(const Datagram::Head& head, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   engine_.tally().count(Counter::kDroppedNoChannel);
   if (!is_on()) {
     if (!engine_.refuse_earlier(from, head.frame) && head.frame.packet.get() != 0)
       engine_.probe(from, now_ns);  // in clear, which ends the other agent's channel
-    return doubt_setting(head.envelope, now_ns);
+    return recheck_seal_mode(head.envelope, now_ns);
   }
   SealLink& link = links_.use(from, now_ns);
   const Channel* channel = link.sender(now_ns);
@@ -221,13 +223,13 @@ bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64
   const Id& from = head.envelope.source;
   SealLink& link = links_.use(from, now_ns);
   const bool has_hope =
-      link.waits(head.frame.incarnation.get(), engine_.seal_patience_ns(), now_ns);
+      link.note_waiting_frame(head.frame.incarnation.get(), engine_.seal_patience_ns(), now_ns);
   const bool is_offer = head.frame.kind() == FrameKind::kOffer;
   if (keeps) link.keep(head);
   if (const std::uint16_t tenant = head.envelope.tenant.get(); !session_.trust().find(tenant))
     session_.trust().want(tenant, now_ns);
-  greet(from, link, is_offer ? head.frame.transfer.get() : 0, has_hope ? kSoonNs : kCalmlyNs,
-        now_ns);
+  send_hello(from, link, is_offer ? head.frame.transfer.get() : 0,
+             has_hope ? kFastRetryNs : kSlowRetryNs, now_ns);
   return has_hope;
 }
 
@@ -279,7 +281,7 @@ bool Channels::take_clear(Datagram::Head head, std::uint64_t now_ns) {
     channel = nullptr;
   }
   if (channel == nullptr && seals.value_or(false))
-    greet(from, links_.use(from, now_ns), 0, kCalmlyNs, now_ns);
+    send_hello(from, links_.use(from, now_ns), 0, kSlowRetryNs, now_ns);
   // Release 0.4.0 accepts an offer in plaintext if its handshake is slow. The offer is repeated.
   if (head.frame.kind() == FrameKind::kAccept && seals.value_or(false)) return true;
   // A program of an earlier release has taken the place of one that sealed, and cannot read this.
@@ -298,7 +300,7 @@ void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
   const FrameKind kind = head.frame.kind();
   engine_.tally().count(Counter::kDroppedClear);
   if (!shows(head.frame, agent_feature::kSeals).value_or(true))
-    doubt_setting(head.envelope, now_ns);
+    recheck_seal_mode(head.envelope, now_ns);
   if (kind == FrameKind::kAccept || kind == FrameKind::kRefuse)
     engine_.take_clear_answer(from, head.frame, now_ns);
   SealLink* link = links_.find(from);
@@ -313,9 +315,9 @@ void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
 
 // Another agent of the tenant acts on another setting, so the router may have
 // news for this one.
-void Channels::doubt_setting(const Envelope& envelope, std::uint64_t now_ns) {
+void Channels::recheck_seal_mode(const Envelope& envelope, std::uint64_t now_ns) {
   if (session_.seals() && envelope.tenant.get() == session_.identity().tenant &&
-      doubts_.allow(now_ns)) {
+      recheck_limit_.allow(now_ns)) {
     session_.renew(now_ns);
   }
 }

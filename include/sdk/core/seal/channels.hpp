@@ -27,16 +27,16 @@ class Channels final : Access::Registry {
 
   // Call this after the session has taken a reply, and at next_ns().
   void advance(std::uint64_t now_ns) {
-    if (followed_ != session_.trust().changes() || now_ns >= next_ns()) follow(now_ns);
+    if (trust_changes_ != session_.trust().changes() || now_ns >= next_ns()) refresh(now_ns);
   }
-  std::uint64_t next_ns() const noexcept { return std::min(follow_ns_, links_.next_ns()); }
+  std::uint64_t next_ns() const noexcept { return std::min(refresh_ns_, links_.next_ns()); }
   bool is_on() const noexcept { return engine_.sealing().mode != Seal::kOff; }
   std::size_t links() const noexcept { return links_.size(); }
 
   // Takes a data message. Returns false if the engine may have it as it is.
   bool take(Bytes datagram, std::uint64_t now_ns) {
     const bool has_options = datagram[0] != std::byte{kVersionAndLength};
-    return (is_on() || has_options) && sort(datagram, now_ns);
+    return (is_on() || has_options) && classify(datagram, now_ns);
   }
   // Call this while is_on() for each datagram of the engine. Its new body may be in `buffer`.
   // Returns false if it must not be sent.
@@ -45,37 +45,37 @@ class Channels final : Access::Registry {
   std::vector<std::string>& handshakes() noexcept { return handshakes_; }
 
  private:
-  static constexpr std::uint64_t kSoonNs = 40 * kNsPerMs;     // less than between two offers
-  static constexpr std::uint64_t kCalmlyNs = 500 * kNsPerMs;  // if nothing waits for the channel
+  static constexpr std::uint64_t kFastRetryNs = 40 * kNsPerMs;   // less than between two offers
+  static constexpr std::uint64_t kSlowRetryNs = 500 * kNsPerMs;  // if nothing waits for the channel
 
   // channels.cpp
   std::shared_ptr<const std::string> capability_of(std::uint64_t id_begin) const override;
   bool may_answer(const Caller* member, std::string_view capability) const override;
-  void follow(std::uint64_t now_ns);
+  void refresh(std::uint64_t now_ns);
   bool is_required() const noexcept { return engine_.sealing().mode == Seal::kRequired; }
   std::uint64_t epoch_s(std::uint64_t now_ns) const noexcept;
   std::uint64_t time_of(std::uint64_t epoch_s) const noexcept;
   bool sends_plaintext(const Datagram& datagram, std::uint64_t now_ns);
-  bool sort(Bytes datagram, std::uint64_t now_ns);
+  bool classify(Bytes datagram, std::uint64_t now_ns);
   void take_sealed(Received in, Bytes header, Bytes option, std::uint64_t now_ns);
-  void take_stray(const Datagram::Head& head, std::uint64_t now_ns);
+  void take_unknown_channel(const Datagram::Head& head, std::uint64_t now_ns);
   void take_offer(const Datagram::Head& head, std::uint64_t now_ns);
   void pass_offer(Datagram::Head head, const Channel& channel, std::uint64_t now_ns);
   bool take_clear(Datagram::Head head, std::uint64_t now_ns);
   void refuse_clear(const Datagram::Head& head, std::uint64_t now_ns);
   bool await_channel(const Datagram::Head& head, bool keeps, std::uint64_t now_ns);
   bool pass_kept(SealLink& link, const Channel& channel, std::uint64_t now_ns);
-  void doubt_setting(const Envelope& envelope, std::uint64_t now_ns);
+  void recheck_seal_mode(const Envelope& envelope, std::uint64_t now_ns);
 
   // handshakes.cpp
-  void greet(const Id& to, SealLink& link, std::uint64_t offer, std::uint64_t pause_ns,
-             std::uint64_t now_ns);
+  void send_hello(const Id& to, SealLink& link, std::uint64_t offer, std::uint64_t pause_ns,
+                  std::uint64_t now_ns);
   void take_hello(const Received& in, std::uint64_t now_ns);
   void take_welcome(const Received& in, std::uint32_t number, std::uint64_t now_ns);
-  std::optional<Introduction> believe(std::string_view payload, const Key& key, const Received& in,
-                                      std::uint64_t now_ns);
+  std::optional<Introduction> authenticate(std::string_view payload, const Key& key,
+                                           const Received& in, std::uint64_t now_ns);
   std::optional<noise::Party> new_party(std::uint64_t now_ns);
-  Terms new_terms() const;
+  HandshakeTerms new_terms() const;
   Channel make_channel(Introduction&& other, const noise::Keys& keys, std::uint32_t number,
                        std::uint64_t lasts_ns, std::uint64_t now_ns) const;
   void send(const Id& to, ChannelOption option, std::uint64_t offer, std::string_view message,
@@ -83,19 +83,19 @@ class Channels final : Access::Registry {
 
   Engine& engine_;
   Session& session_;
-  Vouchers vouchers_;
+  VoucherKeeper vouchers_;
   SealLinks links_;
-  std::uint32_t followed_ = 0;  // TrustKeeper::changes()
-  std::uint64_t follow_ns_ = kNever;
+  std::uint32_t trust_changes_ = 0;  // TrustKeeper::changes()
+  std::uint64_t refresh_ns_ = kNever;
   Gcm sealing_;
   Gcm opening_;
   std::vector<std::byte> opened_;
   std::vector<std::string> handshakes_;
   // A flood of one kind must not hold up the others. A handshake takes up to half a millisecond.
-  RateLimit greetings_{1000, kNsPerMs};
-  RateLimit answers_{1000, kNsPerMs};
-  RateLimit answers_to_strangers_{100, 10 * kNsPerMs};
-  RateLimit doubts_{1, kNsPerSecond};
+  RateLimit hello_limit_{1000, kNsPerMs};
+  RateLimit welcome_limit_{1000, kNsPerMs};
+  RateLimit unexpected_hello_limit_{100, 10 * kNsPerMs};
+  RateLimit recheck_limit_{1, kNsPerSecond};
 };
 
 }  // namespace sluice::agentlib

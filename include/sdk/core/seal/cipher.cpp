@@ -57,28 +57,28 @@ void Gcm::Free::operator()(GcmContext* context) const noexcept {
   if (const LibcryptoUse use; use) std::default_delete<GcmContext>()(context);
 }
 
-bool Gcm::run(const Job& job, std::byte* out, bool seals) {
+bool Gcm::run(const Input& input, std::byte* out, bool seals) {
   std::array<std::uint8_t, 12> nonce{};
-  store(nonce.data() + 4, Big64(job.counter));
+  store(nonce.data() + 4, Big64(input.counter));
   if (!context_) context_.reset(GcmContext::create().release());
-  const bool has_key = key_ && is_same_key(*key_, job.key);
-  if (!context_ || !context_->begin(seals, {job.key.data(), has_key ? 0 : sizeof(Key)}, nonce)) {
+  const bool has_key = key_ && is_same_key(*key_, input.key);
+  if (!context_ || !context_->begin(seals, {input.key.data(), has_key ? 0 : sizeof(Key)}, nonce)) {
     key_.reset();
     return false;
   }
-  key_ = job.key;
-  return context_->update(nullptr, job.known) && context_->update(nullptr, job.more_known) &&
-         context_->update(out, job.text);
+  key_ = input.key;
+  return context_->update(nullptr, input.known) && context_->update(nullptr, input.more_known) &&
+         context_->update(out, input.text);
 }
 
-bool Gcm::seal(const Job& job, std::byte* out, std::byte* tag) {
+bool Gcm::seal(const Input& input, std::byte* out, std::byte* tag) {
   const LibcryptoUse use;
-  return use && run(job, out, true) && context_->end_sealing({tag, kTagBytes});
+  return use && run(input, out, true) && context_->end_sealing({tag, kTagBytes});
 }
 
-bool Gcm::open(const Job& job, std::byte* out, const std::byte* tag) {
+bool Gcm::open(const Input& input, std::byte* out, const std::byte* tag) {
   const LibcryptoUse use;
-  return use && run(job, out, false) && context_->end_opening({tag, kTagBytes});
+  return use && run(input, out, false) && context_->end_opening({tag, kTagBytes});
 }
 
 std::optional<KeyPair> KeyPair::of(const Key& secret) {

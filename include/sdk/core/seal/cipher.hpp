@@ -36,7 +36,7 @@ class Gcm {
  public:
   static constexpr std::size_t kTagBytes = 16;
 
-  struct Job {
+  struct Input {
     const Key& key;
     std::uint64_t counter = 0;
     std::span<const std::byte> known;            // is covered by the tag, but not encrypted
@@ -45,15 +45,15 @@ class Gcm {
   };
 
   // Both write as many bytes to `out` as the text has.
-  bool seal(const Job& job, std::byte* out, std::byte* tag);
-  bool open(const Job& job, std::byte* out, const std::byte* tag);
+  bool seal(const Input& input, std::byte* out, std::byte* tag);
+  bool open(const Input& input, std::byte* out, const std::byte* tag);
 
  private:
   struct Free {
     void operator()(GcmContext* context) const noexcept;
   };
 
-  bool run(const Job& job, std::byte* out, bool seals);
+  bool run(const Input& input, std::byte* out, bool seals);
 
   std::unique_ptr<GcmContext, Free> context_;  // made at the first use
   std::optional<Key> key_;                     // that it has

@@ -40,7 +40,7 @@ std::optional<noise::Party> Channels::new_party(std::uint64_t now_ns) {
   return noise::Party{*lasting, std::move(*ephemeral)};
 }
 
-Terms Channels::new_terms() const {
+HandshakeTerms Channels::new_terms() const {
   return {.incarnation = engine_.options().incarnation,
           .features = engine_.options().features,
           .channel = load<std::uint32_t>(random_bytes<4>().data())};
@@ -53,7 +53,7 @@ Channel Channels::make_channel(Introduction&& other, const noise::Keys& keys, st
   return {.keys = keys,
           .caller = std::move(other.caller),
           .number = number,
-          .its_number = other.terms.channel,
+          .peer_number = other.terms.channel,
           .incarnation = other.terms.incarnation,
           .features = other.terms.features & 0xff,
           .edition = vouchers_.edition(),
@@ -80,30 +80,30 @@ void Channels::send(const Id& to, ChannelOption option, std::uint64_t offer,
 }
 
 // Sends a hello, unless one has gone within `pause_ns`. `offer`: the one that it answers, or 0.
-void Channels::greet(const Id& to, SealLink& link, std::uint64_t offer, std::uint64_t pause_ns,
-                     std::uint64_t now_ns) {
-  if (link.greeted_ns != 0 && now_ns < link.greeted_ns + pause_ns) return;
-  const SealLink::Greeting* last = link.greeting.get();
+void Channels::send_hello(const Id& to, SealLink& link, std::uint64_t offer, std::uint64_t pause_ns,
+                          std::uint64_t now_ns) {
+  if (link.hello_sent_ns != 0 && now_ns < link.hello_sent_ns + pause_ns) return;
+  const SealLink::PendingHello* last = link.pending_hello.get();
   if (last == nullptr || last->edition != vouchers_.edition() ||
       now_ns >= last->made_ns + SealLink::kUnopenedNs) {
-    if (!link.handshakes.allow(now_ns) || !greetings_.allow(now_ns)) {
+    if (!link.handshakes.allow(now_ns) || !hello_limit_.allow(now_ns)) {
       link.wait.since_ns = now_ns;  // this is no sign that the other agent cannot seal
       return engine_.tally().count(Counter::kDroppedHandshake);
     }
     auto party = new_party(now_ns);
     if (!party) return;
-    const Terms terms = new_terms();
+    const HandshakeTerms terms = new_terms();
     std::string hello = noise::write_hello(*party, vouchers_.introduce(terms));
-    link.greeting = std::make_unique<SealLink::Greeting>(SealLink::Greeting{
+    link.pending_hello = std::make_unique<SealLink::PendingHello>(SealLink::PendingHello{
         std::move(*party), std::move(hello), terms.channel, vouchers_.edition(), now_ns});
   }
-  link.greeted_ns = now_ns;
+  link.hello_sent_ns = now_ns;
   ++link.wait.hellos;
-  send(to, {.kind = OptionKind::kHello}, offer, link.greeting->hello, now_ns);
+  send(to, {.kind = OptionKind::kHello}, offer, link.pending_hello->hello, now_ns);
 }
 
-std::optional<Introduction> Channels::believe(std::string_view payload, const Key& key,
-                                              const Received& in, std::uint64_t now_ns) {
+std::optional<Introduction> Channels::authenticate(std::string_view payload, const Key& key,
+                                                   const Received& in, std::uint64_t now_ns) {
   auto other = vouchers_.check(payload, key, in.envelope, epoch_s(now_ns));
   // Each tenant can vouch for any name, but must not take over the calls of another's agent.
   constexpr std::uint64_t kInUseNs = 30 * kNsPerSecond;
@@ -111,7 +111,7 @@ std::optional<Introduction> Channels::believe(std::string_view payload, const Ke
   if (other && link != nullptr && !link->open.empty() && now_ns < link->heard_ns + kInUseNs &&
       link->open.back().caller->tenant != other->caller->tenant) {
     other = std::unexpected(
-        Doubt{"the other agent's name was recently used by an agent of another tenant"});
+        HandshakeError{"the other agent's name was recently used by an agent of another tenant"});
   }
   if (other) return std::move(*other);
   (void)engine_.note_hello(in.envelope.source, offer_in(in), other.error().text);
@@ -130,7 +130,7 @@ void Channels::take_hello(const Received& in, std::uint64_t now_ns) {
   const auto hello = noise::read_hello(handshake_in(in));
   if (!hello) return tally.count(Counter::kDroppedHandshake);
   const auto welcome = [&](const Channel& channel) {
-    send(from, {.kind = OptionKind::kWelcome, .channel = Big32(channel.its_number)}, 0,
+    send(from, {.kind = OptionKind::kWelcome, .channel = Big32(channel.peer_number)}, 0,
          channel.welcome, now_ns);
   };
   const bool is_expected =
@@ -142,12 +142,12 @@ void Channels::take_hello(const Received& in, std::uint64_t now_ns) {
     return tally.count(Counter::kDroppedHandshake);
   if (const Channel* known = link == nullptr ? nullptr : link->find_by_hello(hello->ephemeral))
     return known->is_open() ? tally.count(Counter::kDroppedReplay) : welcome(*known);
-  if (!(is_expected ? answers_ : answers_to_strangers_).allow(now_ns))
+  if (!(is_expected ? welcome_limit_ : unexpected_hello_limit_).allow(now_ns))
     return tally.count(Counter::kDroppedHandshake);
-  auto other = believe(hello->payload, hello->lasting, in, now_ns);
+  auto other = authenticate(hello->payload, hello->lasting, in, now_ns);
   if (!other) return;
   const auto party = new_party(now_ns);
-  const Terms terms = new_terms();
+  const HandshakeTerms terms = new_terms();
   auto answer = party ? noise::answer(*party, prologue_of(from, engine_.options().self), *hello,
                                       vouchers_.introduce(terms))
                       : std::nullopt;
@@ -165,23 +165,23 @@ void Channels::take_welcome(const Received& in, std::uint32_t number, std::uint6
   const Id& from = in.envelope.source;
   Counters& tally = engine_.tally();
   SealLink* link = links_.find(from);
-  if (link == nullptr || !link->greeting || link->greeting->channel != number)
+  if (link == nullptr || !link->pending_hello || link->pending_hello->channel != number)
     return tally.count(Counter::kDroppedReplay);
   if (!is_on() || !link->handshakes.allow(now_ns)) return tally.count(Counter::kDroppedHandshake);
-  const SealLink::Greeting& greeting = *link->greeting;
-  const auto hello = noise::read_hello(greeting.hello);
+  const SealLink::PendingHello& pending_hello = *link->pending_hello;
+  const auto hello = noise::read_hello(pending_hello.hello);
   const auto outcome =
-      hello ? noise::finish(greeting.party, prologue_of(engine_.options().self, from), *hello,
+      hello ? noise::finish(pending_hello.party, prologue_of(engine_.options().self, from), *hello,
                             handshake_in(in))
             : std::nullopt;
   if (!outcome) return tally.count(Counter::kDroppedHandshake);
-  auto other = believe(outcome->payload, outcome->lasting, in, now_ns);
-  if (!other || greeting.edition != vouchers_.edition()) return;
+  auto other = authenticate(outcome->payload, outcome->lasting, in, now_ns);
+  if (!other || pending_hello.edition != vouchers_.edition()) return;
   const Channel& channel =
       link->add_open(make_channel(std::move(*other), outcome->keys, number,
                                   session_.identity().rekey_s * kNsPerSecond, now_ns));
-  link->greeting.reset();
-  link->greeted_ns = 0;
+  link->pending_hello.reset();
+  link->hello_sent_ns = 0;
   link->used_ns = link->heard_ns = now_ns;
   tally.count(Counter::kChannels);
   if (!pass_kept(*link, channel, now_ns)) engine_.probe(from, now_ns);  // opens the other end

@@ -56,8 +56,8 @@ void SealLink::keep(const Datagram::Head& head) {
   }
 }
 
-bool SealLink::waits(std::uint64_t incarnation, std::uint64_t patience_ns,
-                     std::uint64_t now_ns) noexcept {
+bool SealLink::note_waiting_frame(std::uint64_t incarnation, std::uint64_t patience_ns,
+                                  std::uint64_t now_ns) noexcept {
   constexpr std::uint32_t kLeastTries = 3;
   if (wait.incarnation != incarnation || now_ns >= wait.last_ns + kUnopenedNs) {
     wait = {.incarnation = incarnation, .since_ns = now_ns};
@@ -101,11 +101,12 @@ std::size_t SealLinks::sweep(std::uint64_t idle_ns, std::uint64_t now_ns) {
     in_vain +=
         std::erase_if(link.unopened, [&](const Channel& one) { return is_old(one.made_ns); });
     std::erase_if(link.open, [&](const Channel& one) { return now_ns >= one.end_ns; });
-    if (link.greeting && is_old(link.greeting->made_ns)) link.greeting.reset();
+    if (link.pending_hello && is_old(link.pending_hello->made_ns)) link.pending_hello.reset();
     if (is_old(link.wait.last_ns)) link.kept = std::vector<Datagram::Head>();
     const bool is_over =
         link.open.empty() ? is_old(link.used_ns) : now_ns >= link.used_ns + idle_ns;
-    has_handshakes |= !is_over && (link.open.empty() || link.greeting || !link.unopened.empty());
+    has_handshakes |=
+        !is_over && (link.open.empty() || link.pending_hello || !link.unopened.empty());
     at = is_over ? links_.erase(at) : std::next(at);
   }
   sweep_ns_ =

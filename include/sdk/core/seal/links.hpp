@@ -22,7 +22,7 @@ struct SealLink {
   static constexpr std::uint64_t kUnopenedNs = 5 * kNsPerSecond;  // of anything in a handshake
 
   // This agent's hello, until it is answered.
-  struct Greeting {
+  struct PendingHello {
     noise::Party party;
     std::string hello;
     std::uint32_t channel = 0;
@@ -52,14 +52,15 @@ struct SealLink {
   // Keeps an offer, or the head of a sealed datagram that cannot be opened.
   void keep(const Datagram::Head& head);
   // Notes such a frame. Returns false once several hellos have been in vain for `patience_ns`.
-  bool waits(std::uint64_t incarnation, std::uint64_t patience_ns, std::uint64_t now_ns) noexcept;
+  bool note_waiting_frame(std::uint64_t incarnation, std::uint64_t patience_ns,
+                          std::uint64_t now_ns) noexcept;
 
   std::vector<Channel> open;  // all receive; the newest is the last
   std::vector<Channel> unopened;
-  std::unique_ptr<Greeting> greeting;
+  std::unique_ptr<PendingHello> pending_hello;
   std::vector<Datagram::Head> kept;
   Wait wait;
-  std::uint64_t greeted_ns = 0;
+  std::uint64_t hello_sent_ns = 0;
   std::uint64_t used_ns = 0;
   std::uint64_t heard_ns = 0;  // when the other agent last proved itself
   RateLimit handshakes{16, 20 * kNsPerMs};

@@ -52,14 +52,14 @@ class Transcript {
     const std::size_t at = to.size();
     to.resize(at + plain.size() + Gcm::kTagBytes);
     auto* out = reinterpret_cast<std::byte*>(to.data() + at);
-    const bool ok = cipher_.seal(job(plain), out, out + plain.size());
+    const bool ok = cipher_.seal(input(plain), out, out + plain.size());
     mix_hash(std::string_view(to).substr(at));
     return ok;
   }
   // `sealed` must be as long as a tag, and `to` have room for the rest.
   bool decrypt(std::string_view sealed, void* to) {
     const std::string_view text = sealed.substr(0, sealed.size() - Gcm::kTagBytes);
-    const bool ok = cipher_.open(job(text), static_cast<std::byte*>(to),
+    const bool ok = cipher_.open(input(text), static_cast<std::byte*>(to),
                                  reinterpret_cast<const std::byte*>(sealed.data() + text.size()));
     mix_hash(sealed);
     return ok;
@@ -76,7 +76,7 @@ class Transcript {
     second = hmac(temporary, text_of(first), "\2");
     wipe(temporary);
   }
-  Gcm::Job job(std::string_view text) const noexcept {
+  Gcm::Input input(std::string_view text) const noexcept {
     return {.key = key_,
             .known = std::as_bytes(std::span(hash_)),
             .text = std::as_bytes(std::span(text))};

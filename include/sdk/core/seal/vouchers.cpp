@@ -14,17 +14,17 @@ namespace said {
 enum : std::uint8_t { kVoucher = 1, kInstance, kIncarnation, kFeatures, kChannel, kReadable };
 }
 
-std::unexpected<Doubt> doubt(const char* text, bool lacks_trust = false) {
-  return std::unexpected(Doubt{text, lacks_trust});
+std::unexpected<HandshakeError> reject(const char* text, bool lacks_trust = false) {
+  return std::unexpected(HandshakeError{text, lacks_trust});
 }
 
 }  // namespace
 
-Vouchers::Vouchers(const TrustKeeper& trust, std::uint16_t tenant, std::string_view name)
+VoucherKeeper::VoucherKeeper(const TrustKeeper& trust, std::uint16_t tenant, std::string_view name)
     : trust_(trust), tenant_(tenant), instance_(name.substr(name.rfind('/') + 1)) {}
 
-void Vouchers::follow() {
-  const Trust* own = trust_.find(tenant_);
+void VoucherKeeper::refresh() {
+  const TenantTrust* own = trust_.find(tenant_);
   const agent::Pass* pass = trust_.vouched();
   const auto voucher = own != nullptr ? agent::read_voucher(own->voucher) : std::nullopt;
   if (!voucher || pass == nullptr) return;  // the last one holds until its end
@@ -40,7 +40,7 @@ void Vouchers::follow() {
   until_s_ = voucher->until_s;
 }
 
-std::string Vouchers::introduce(const Terms& terms) const {
+std::string VoucherKeeper::introduce(const HandshakeTerms& terms) const {
   return ProtobufWriter()
       .bytes(said::kVoucher, voucher_)
       .bytes(said::kInstance, instance_)
@@ -51,24 +51,23 @@ std::string Vouchers::introduce(const Terms& terms) const {
       .take();
 }
 
-std::expected<Vouchers::Claims, Doubt> Vouchers::check_voucher(std::string_view bytes,
-                                                               const Key& key, std::uint16_t tenant,
-                                                               std::uint64_t now_s) {
+std::expected<VoucherKeeper::Claims, HandshakeError> VoucherKeeper::check_voucher(
+    std::string_view bytes, const Key& key, std::uint16_t tenant, std::uint64_t now_s) {
   constexpr std::size_t kMostChecked = 256;
   constexpr const char* kForged = "the other agent's voucher (certificate) is not valid";
   const auto voucher = agent::read_voucher(bytes);
-  if (!voucher) return doubt(kForged);
+  if (!voucher) return reject(kForged);
   if (now_s >= voucher->until_s) {
-    return doubt(
+    return reject(
         "the other agent's voucher (certificate) has expired; check its pass, its router and the "
         "clocks");
   }
-  const Trust* trust = trust_.find(tenant);
+  const TenantTrust* trust = trust_.find(tenant);
   if (trust == nullptr)
-    return doubt("the router has not provided the keys to verify the other agent's tenant", true);
-  const auto signer = std::ranges::find(trust->signers, voucher->key, &Trust::Signer::key);
+    return reject("the router has not provided the keys to verify the other agent's tenant", true);
+  const auto signer = std::ranges::find(trust->signers, voucher->key, &TenantTrust::Signer::key);
   if (signer == trust->signers.end()) {
-    return doubt(
+    return reject(
         "the other agent's pass was issued with a key that this agent's router does not have",
         true);
   }
@@ -76,20 +75,22 @@ std::expected<Vouchers::Claims, Doubt> Vouchers::check_voucher(std::string_view 
       Sha256State().add_bytes_of(signer->public_key).add_bytes_of(key).add(bytes).finish();
   if (const auto known = checked_.find(hash); known != checked_.end()) return known->second;
   const LibcryptoUse use;
-  if (!use || !agent::is_signed(*voucher, signer->public_key, key)) return doubt(kForged);
+  if (!use || !agent::is_signed(*voucher, signer->public_key, key)) return reject(kForged);
   auto claims = agent::read_claims(voucher->claims);
-  if (!claims) return doubt(kForged);
+  if (!claims) return reject(kForged);
   claims->key = voucher->key;  // A pass need not state its key.
   if (checked_.size() == kMostChecked) checked_.clear();
   return checked_[hash] = std::make_shared<const agent::PassClaims>(std::move(*claims));
 }
 
-std::expected<Introduction, Doubt> Vouchers::check(std::string_view payload, const Key& key,
-                                                   const Envelope& envelope, std::uint64_t now_s) {
+std::expected<Introduction, HandshakeError> VoucherKeeper::check(std::string_view payload,
+                                                                 const Key& key,
+                                                                 const Envelope& envelope,
+                                                                 std::uint64_t now_s) {
   std::string_view voucher;
   std::string_view instance;
   bool is_readable = false;
-  Terms terms;
+  HandshakeTerms terms;
   ProtobufReader reader(payload);
   while (const auto field = reader.next()) {
     if (field->number == said::kVoucher) voucher = field->bytes;
@@ -99,13 +100,13 @@ std::expected<Introduction, Doubt> Vouchers::check(std::string_view payload, con
     if (field->number == said::kChannel) terms.channel = static_cast<std::uint32_t>(field->value);
     if (field->number == said::kReadable) is_readable = field->value != 0;
   }
-  if (reader.is_damaged()) return doubt("the other agent's handshake is malformed");
+  if (reader.is_damaged()) return reject("the other agent's handshake is malformed");
   const auto claims = check_voucher(voucher, key, envelope.tenant.get(), now_s);
   if (!claims) return std::unexpected(claims.error());
   std::string name = ((*claims)->service + '/').append(instance);
   if ((*claims)->tenant != envelope.tenant.get() || !check_agent_name(name) ||
       id_of_name(name) != envelope.source) {
-    return doubt("the other agent presented the voucher (certificate) of another service");
+    return reject("the other agent presented the voucher (certificate) of another service");
   }
   std::string user = (*claims)->users ? agent::user_of_instance(instance) : std::string();
   const std::uint64_t its_until_s = agent::read_voucher(voucher).value_or(agent::Voucher{}).until_s;

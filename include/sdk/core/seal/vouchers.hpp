@@ -19,7 +19,7 @@
 namespace sluice::agentlib {
 
 // What an agent says of itself in a handshake, beside its voucher and its name.
-struct Terms {
+struct HandshakeTerms {
   std::uint64_t incarnation = 0;
   std::uint32_t features = 0;
   std::uint32_t channel = 0;
@@ -27,22 +27,22 @@ struct Terms {
 
 struct Introduction {
   std::shared_ptr<const Caller> caller;
-  Terms terms;
+  HandshakeTerms terms;
 };
 
 // Why an introduction is not believed.
-struct Doubt {
+struct HandshakeError {
   const char* text;
   bool lacks_trust = false;  // the router's next answer may end it
 };
 
-class Vouchers {
+class VoucherKeeper {
  public:
   // `trust` must outlive this object.
-  Vouchers(const TrustKeeper& trust, std::uint16_t tenant, std::string_view name);
+  VoucherKeeper(const TrustKeeper& trust, std::uint16_t tenant, std::string_view name);
 
   // Call this after each change of the TrustKeeper.
-  void follow();
+  void refresh();
   // The agent's key, or nullptr if it has no voucher that holds at this time.
   const KeyPair* key(std::uint64_t now_s) const noexcept {
     return key_ && now_s < until_s_ ? &*key_ : nullptr;
@@ -53,16 +53,16 @@ class Vouchers {
   std::uint32_t edition() const noexcept { return edition_; }
 
   // Needs a key().
-  std::string introduce(const Terms& terms) const;
+  std::string introduce(const HandshakeTerms& terms) const;
   // `key`: the other agent's static key in the handshake; `envelope`: of its datagram.
-  std::expected<Introduction, Doubt> check(std::string_view payload, const Key& key,
-                                           const Envelope& envelope, std::uint64_t now_s);
+  std::expected<Introduction, HandshakeError> check(std::string_view payload, const Key& key,
+                                                    const Envelope& envelope, std::uint64_t now_s);
 
  private:
   using Claims = std::shared_ptr<const agent::PassClaims>;
 
-  std::expected<Claims, Doubt> check_voucher(std::string_view bytes, const Key& key,
-                                             std::uint16_t tenant, std::uint64_t now_s);
+  std::expected<Claims, HandshakeError> check_voucher(std::string_view bytes, const Key& key,
+                                                      std::uint16_t tenant, std::uint64_t now_s);
 
   const TrustKeeper& trust_;
   std::uint16_t tenant_;

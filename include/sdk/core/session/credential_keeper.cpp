@@ -10,12 +10,12 @@ CredentialKeeper::CredentialKeeper(const Identity& identity)
       tenant_(identity.tenant),
       file_(identity.credential_file),
       current_{identity.token, identity.pass} {
-  if (follows_file() || has_pass()) look_ns_ = 0;
+  if (follows_file() || has_pass()) poll_ns_ = 0;
 }
 
 std::string CredentialKeeper::sign(const Envelope& envelope, std::string_view body,
                                    bool proven) const {
-  const Credential& with = proven && other_ && !is_behind_file_ ? *other_ : current_;
+  const Credential& with = proven && other_ && !uses_fallback_ ? *other_ : current_;
   ProtobufWriter payload;
   payload.bytes(1, body);
   if (const auto secret = with.pass ? with.pass->secret : with.token) {
@@ -35,12 +35,12 @@ bool CredentialKeeper::read_file() {
   Identity read;
   Status ok = read_identity(read, file_.path());
   Credential found{read.token, std::move(read.pass)};
-  if (ok && is_behind_file_ && found == current_) {  // the refused one was taken back
+  if (ok && uses_fallback_ && found == current_) {  // the refused one was taken back
     other_.reset();
-    is_behind_file_ = false;
+    uses_fallback_ = false;
     try_again_ns_ = UINT64_MAX;
   }
-  if (ok && (found == current_ || (is_behind_file_ && found == other_))) return false;
+  if (ok && (found == current_ || (uses_fallback_ && found == other_))) return false;
   if (ok && found.pass) {
     ok = agent::check_holder(found.pass->claims, name_, tenant_);
   } else if (ok && (!found.token || (!read.name.empty() && read.name != name_))) {
@@ -59,7 +59,7 @@ Status CredentialKeeper::offer(agent::Pass pass) {
   begin_trial({std::nullopt, std::move(pass)});
   is_offered_ = true;
   outcome_.reset();
-  look_ns_ = 0;
+  poll_ns_ = 0;
   return {};
 }
 
@@ -67,18 +67,18 @@ void CredentialKeeper::begin_trial(Credential next) {
   // If two changes follow each other, the credential from before both is the one that works.
   if (!is_on_trial()) other_ = std::move(current_);
   current_ = std::move(next);
-  is_behind_file_ = has_swapped_ = is_offered_ = false;
+  uses_fallback_ = has_swapped_ = is_offered_ = false;
   try_again_ns_ = UINT64_MAX;
 }
 
 void CredentialKeeper::swap() {
   if (other_) std::swap(current_, *other_);
-  is_behind_file_ = !is_behind_file_;
+  uses_fallback_ = !uses_fallback_;
   try_again_ns_ = UINT64_MAX;
 }
 
-bool CredentialKeeper::look(std::uint64_t now_ns, std::uint64_t epoch_s) {
-  look_ns_ = now_ns + kLookNs;
+bool CredentialKeeper::poll(std::uint64_t now_ns, std::uint64_t epoch_s) {
+  poll_ns_ = now_ns + kLookNs;
   if (file_.has_changed() && read_file()) return true;
   if (const auto problem = file_.take_problem()) {
     warning_ =
@@ -103,7 +103,7 @@ void CredentialKeeper::accepted(bool is_of_previous_key, std::uint64_t now_ns) {
   if (is_on_trial()) {
     if (other_ != current_) warn_of_end_ns_ = warn_of_key_ns_ = 0;
     other_.reset();
-  } else if (is_behind_file_ && try_again_ns_ == UINT64_MAX) {
+  } else if (uses_fallback_ && try_again_ns_ == UINT64_MAX) {
     try_again_ns_ = now_ns + kTryAgainNs;
     warning_ = "the agent keeps its earlier token or pass instead of the one in " + file_.path() +
                ": " + std::exchange(refusal_, {});
@@ -123,7 +123,7 @@ bool CredentialKeeper::refused(const Error& why) {
     outcome_.emplace(std::unexpected(why));
     return true;
   }
-  if (!is_behind_file_) refusal_ = why.message();
+  if (!uses_fallback_) refusal_ = why.message();
   swap();
   return !std::exchange(has_swapped_, true);
 }

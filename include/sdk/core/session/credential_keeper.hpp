@@ -34,11 +34,11 @@ class CredentialKeeper {
   }
   bool follows_file() const noexcept { return file_.is_followed(); }
   // Whether the credential in use is a new one, about which no router has decided yet.
-  bool is_on_trial() const noexcept { return other_ && !is_behind_file_; }
+  bool is_on_trial() const noexcept { return other_ && !uses_fallback_; }
 
-  std::uint64_t next_ns() const noexcept { return look_ns_; }
+  std::uint64_t next_ns() const noexcept { return poll_ns_; }
   // Call this at next_ns(). Returns whether another credential is in use now.
-  bool look(std::uint64_t now_ns, std::uint64_t epoch_s);
+  bool poll(std::uint64_t now_ns, std::uint64_t epoch_s);
   // Puts a pass on trial. Unlike one from the file, it is forgotten if the router refuses it.
   Status offer(agent::Pass pass);
   std::optional<Status> take_outcome() { return std::exchange(outcome_, std::nullopt); }
@@ -66,12 +66,12 @@ class CredentialKeeper {
   Credential current_;
   // The earlier credential until the new one has been accepted, or the file's while it is refused.
   std::optional<Credential> other_;
-  bool is_behind_file_ = false;  // other_ is the file's
-  bool has_swapped_ = false;     // since the last acceptance
-  bool is_offered_ = false;      // the credential on trial
+  bool uses_fallback_ = false;  // other_ is the file's
+  bool has_swapped_ = false;    // since the last acceptance
+  bool is_offered_ = false;     // the credential on trial
   std::optional<Status> outcome_;
   std::string refusal_;  // of the file's credential; not told yet
-  std::uint64_t look_ns_ = UINT64_MAX;
+  std::uint64_t poll_ns_ = UINT64_MAX;
   std::uint64_t try_again_ns_ = UINT64_MAX;
   std::uint64_t warn_of_end_ns_ = 0;
   std::uint64_t warn_of_key_ns_ = 0;

@@ -69,7 +69,7 @@ void Session::take_notice(std::size_t router, const Envelope& notice, const Enve
       about.source != identity_.id) {
     return;
   }
-  if (router == selection_.first()) standing_.source_denied();
+  if (router == selection_.first()) responses_.source_denied();
   // While the router refuses the agent or is being replaced, Failover decides when to ask.
   if (is_registered() && router == selection_.target()) {
     state_.note_denied_message();
@@ -93,7 +93,7 @@ bool Session::tries_otherwise(const RegisterReply& reply, std::uint64_t now_ns) 
 }
 
 void Session::take_registration(const ReceivedReply& reply, std::uint64_t now_ns) {
-  standing_.answered(reply.from);
+  responses_.answered(reply.from);
   if (selection_.take_copy_reply(reply, reply.sequence, now_ns)) return;
   store_ticket(reply, now_ns);
   if (reply.is_ok()) selection_.take_router_status(reply.from, reply, is_leaving_);
@@ -118,7 +118,7 @@ void Session::take_acceptance(const ReceivedReply& reply, std::uint64_t now_ns) 
   const std::size_t previous_first = router();
   note_answer(reply.from, answer_in(reply), now_ns);
   if (asked_changes_ != changes_) renew(now_ns);  // The last change has not been sent yet.
-  standing_.accepted();
+  responses_.accepted();
   state_.note_acceptance();
   store_terms(reply, now_ns);
   selection_.take_acceptance(reply, reply.sequence, sequence_, previous_first, now_ns);
@@ -136,7 +136,7 @@ void Session::take_refusal(const ReceivedReply& reply, std::uint64_t now_ns) {
       reply.status == kBadToken && credential_.has_pass() && !reply.knows_passes;
   const Error error = is_too_old ? agent::passes_unknown() : reply.error();
   // To a router with a wrong clock, a good pass has ended or is from the future.
-  standing_.refused(reply.from, reply.clocks_differ ? kBadTime : reply.status, error);
+  responses_.refused(reply.from, reply.clocks_differ ? kBadTime : reply.status, error);
   state_.note_refusal(error, reply.status == kBadTime && !reply.clocks_differ);
   tickets_.forget(router());
   return_path_.set_silence(0);
@@ -210,7 +210,7 @@ void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
   const std::uint32_t sequence = envelope.sequence.get();
   const std::uint64_t wait_ns = reply.wait_ms * kNsPerMs;
   if (reply.state == HeartbeatState::kNoControlPlane && identity_.routers.size() > 1) {
-    standing_.answered(router);  // the path works; for Failover it is no answer
+    responses_.answered(router);  // the path works; for Failover it is no answer
     return;
   }
   const bool is_open = tickets_.answered(router, sequence);
@@ -219,7 +219,7 @@ void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
     return;
   }
   if (!is_open) return;
-  standing_.answered(router);
+  responses_.answered(router);
   if (reply.state == HeartbeatState::kBusy) return take_busy(router, wait_ns, now_ns);
   if (!tickets_.is_valid(router, now_ns)) return;  // a registration is on its way
   if (wait_ns != 0) tickets_.ends_in(router, wait_ns, now_ns);

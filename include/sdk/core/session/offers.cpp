@@ -79,7 +79,7 @@ bool Session::take_list_reply(std::size_t router, RegisterReply& reply, std::uin
     long_list_->finish(router);
     return false;
   }
-  standing_.answered(router);
+  responses_.answered(router);
   tickets_.forget(router);
   // Without progress, Failover repeats the registration later, and finally tries another router.
   if (long_list_->request(router, reply.wanted_list, reply.wanted_offset))

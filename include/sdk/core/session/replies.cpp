@@ -69,7 +69,7 @@ Seal seal_in(const ProtobufField& field) noexcept {
       std::min<std::uint64_t>(field.value, std::to_underlying(Seal::kRequired)));
 }
 
-bool read_signer(std::string_view text, Trust::Signer& signer) {
+bool read_signer(std::string_view text, TenantTrust::Signer& signer) {
   enum : std::uint8_t { kKey = 1, kPublicKey = 2 };
   return each_field(text, [&](const ProtobufField& field) {
     if (field.number == kKey) signer.key = static_cast<std::uint32_t>(field.value);
@@ -161,9 +161,9 @@ std::optional<ResolveReply> read_resolve_reply(std::string_view payload) {
   return is_whole && is_inner_whole ? std::optional(std::move(reply)) : std::nullopt;
 }
 
-std::optional<Trust> read_trust(std::string_view payload) {
+std::optional<TenantTrust> read_trust(std::string_view payload) {
   enum : std::uint8_t { kTenant = 1, kSigners, kVoucher, kSeal, kReadable, kOffers, kJobs };
-  Trust trust;
+  TenantTrust trust;
   bool is_inner_whole = true;
   const bool is_whole = each_field(payload, [&](const ProtobufField& field) {
     if (field.number == kTenant) trust.tenant = field.value;

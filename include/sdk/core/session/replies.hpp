@@ -65,7 +65,7 @@ struct ResolveReply : RouterReply {
   std::string_view trust_mac;
 };
 
-struct Trust {
+struct TenantTrust {
   struct Signer {
     std::uint32_t key = 0;
     std::array<std::uint8_t, 32> public_key{};
@@ -83,6 +83,6 @@ struct Trust {
 // These return nullopt if the payload is damaged.
 std::optional<RegisterReply> read_register_reply(std::string_view payload);
 std::optional<ResolveReply> read_resolve_reply(std::string_view payload);
-std::optional<Trust> read_trust(std::string_view payload);
+std::optional<TenantTrust> read_trust(std::string_view payload);
 
 }  // namespace sluice::agentlib

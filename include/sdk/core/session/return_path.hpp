@@ -19,28 +19,28 @@ class ReturnPath {
   // Call this when the router has forwarded something to the agent, or has registered it.
   void heard(std::uint64_t now_ns) noexcept {
     heard_ns_ = now_ns;
-    is_open_ = false;
+    awaits_echo_ = false;
   }
   // Call this when the router denies a message because of its source.
   void denied(std::uint64_t now_ns) noexcept {
-    lost_ns_ = std::min(lost_ns_, std::max(now_ns, repaired_ns_ + kRepairEveryNs));
+    register_ns_ = std::min(register_ns_, std::max(now_ns, repaired_ns_ + kRepairEveryNs));
   }
 
   enum class Due : std::uint8_t { kNothing, kEcho, kRegistration };
   // Returns what must be sent now, and assumes that it is sent.
   Due next(std::uint64_t now_ns) noexcept {
     if (now_ns < next_ns()) return Due::kNothing;
-    const bool is_lost = is_open_ || now_ns >= lost_ns_;
+    const bool is_lost = awaits_echo_ || now_ns >= register_ns_;
     heard_ns_ = now_ns;
-    is_open_ = !is_lost;
+    awaits_echo_ = !is_lost;
     if (!is_lost) return Due::kEcho;
-    lost_ns_ = UINT64_MAX;
+    register_ns_ = UINT64_MAX;
     repaired_ns_ = now_ns;
     return Due::kRegistration;
   }
   std::uint64_t next_ns() const noexcept {
-    if (silence_ns_ == 0) return lost_ns_;
-    return std::min(lost_ns_, heard_ns_ + (is_open_ ? kEchoNs : silence_ns_));
+    if (silence_ns_ == 0) return register_ns_;
+    return std::min(register_ns_, heard_ns_ + (awaits_echo_ ? kEchoNs : silence_ns_));
   }
 
  private:
@@ -48,10 +48,10 @@ class ReturnPath {
   static constexpr std::uint64_t kEchoNs = 700 * kNsPerMs;  // longer than a satellite link takes
 
   std::uint64_t silence_ns_ = 0;
-  std::uint64_t heard_ns_ = 0;          // or when the open echo was sent
-  std::uint64_t lost_ns_ = UINT64_MAX;  // when the agent must register again
+  std::uint64_t heard_ns_ = 0;              // or when the open echo was sent
+  std::uint64_t register_ns_ = UINT64_MAX;  // when the agent must register again
   std::uint64_t repaired_ns_ = 0;
-  bool is_open_ = false;  // an echo has not returned yet
+  bool awaits_echo_ = false;  // an echo has not returned yet
 };
 
 }  // namespace sluice::agentlib

@@ -59,7 +59,7 @@ void RouterSelection::follow_target() {
 // subscriber takes that choice back for the time of the copy, and renews its lease at `renew_ns`.
 void RouterSelection::begin_planned_move(std::uint64_t renew_ns, std::uint64_t now_ns) {
   if (!has_copy() && !selectors_.wants_any()) {
-    if (standing_.was_asked(target()) && standing_.unanswered(target()) <= 1)
+    if (responses_.was_asked(target()) && responses_.unanswered(target()) <= 1)
       state_ = Switching{.router = target(), .prepared = std::nullopt};
     return;
   }
@@ -83,7 +83,7 @@ void RouterSelection::set_routers(const RouterList& list, std::uint64_t seed, bo
   state_ = Settled{};
   if (!list.leaves_first) return;
   fail_over(now_ns);
-  if (is_registered && standing_.unanswered(first()) <= 1) begin_planned_move(now_ns, now_ns);
+  if (is_registered && responses_.unanswered(first()) <= 1) begin_planned_move(now_ns, now_ns);
   if (auto* probing = std::get_if<Probing>(&state_)) probing->is_forced = true;
 }
 

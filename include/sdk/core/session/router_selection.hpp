@@ -14,9 +14,9 @@
 
 #include "sdk/core/session/replies.hpp"
 #include "sdk/core/session/router_list.hpp"
+#include "sdk/core/session/router_responses.hpp"
 #include "sdk/core/session/selector_copy.hpp"
 #include "sdk/core/session/selectors.hpp"
-#include "sdk/core/session/standing.hpp"
 #include "sluice/agent/failover.hpp"
 
 namespace sluice::agentlib {
@@ -59,9 +59,9 @@ class RouterSelection {
     bool is_arriving = false;
   };
 
-  // `selectors` and `standing` must outlive this object.
-  RouterSelection(std::size_t routers, Selectors& selectors, const Standing& standing)
-      : failover_(routers), selectors_(selectors), standing_(standing) {}
+  // `selectors` and `responses` must outlive this object.
+  RouterSelection(std::size_t routers, Selectors& selectors, const RouterResponses& responses)
+      : failover_(routers), selectors_(selectors), responses_(responses) {}
 
   template <class State>
   bool is() const noexcept {
@@ -163,7 +163,7 @@ class RouterSelection {
   std::variant<Settled, FailingOver, Probing, Copying, CatchingUp, Confirming, Switching> state_;
   agent::Failover failover_;
   Selectors& selectors_;
-  const Standing& standing_;
+  const RouterResponses& responses_;
   std::size_t preferred_ = 0;
   RouterStatus first_router_;
   Announcement handover_;  // This is set by announce_departure() and announce_arrival().

@@ -50,29 +50,29 @@ Error Selectors::timeout() {
           ErrorSource::kRemote, true};
 }
 
-Selectors::Job Selectors::change(agent::SelectorChanges changes, std::uint64_t deadline_ns,
-                                 std::uint64_t now_ns) {
-  changes_.push_back({{++last_job_, deadline_ns, now_ns}, std::move(changes)});
+Selectors::OperationId Selectors::change(agent::SelectorChanges changes, std::uint64_t deadline_ns,
+                                         std::uint64_t now_ns) {
+  changes_.push_back({{++last_id_, deadline_ns, now_ns}, std::move(changes)});
   if (!part_) sync_.set_next(now_ns);
   due_ns_ = 0;
-  return last_job_;
+  return last_id_;
 }
 
-Selectors::Job Selectors::search(std::vector<Id> selectors, std::uint64_t deadline_ns,
-                                 std::uint64_t now_ns, bool wants_lease) {
+Selectors::OperationId Selectors::search(std::vector<Id> selectors, std::uint64_t deadline_ns,
+                                         std::uint64_t now_ns, bool wants_lease) {
   if (selectors.empty()) {
-    outcomes_.emplace(++last_job_, Found{});
-    return last_job_;
+    outcomes_.emplace(++last_id_, Found{});
+    return last_id_;
   }
-  searches_.push_back({{++last_job_, deadline_ns, now_ns},
+  searches_.push_back({{++last_id_, deadline_ns, now_ns},
                        agent::RecordSearch(std::move(selectors), pass_bytes_),
                        wants_lease});
   due_ns_ = 0;
-  return last_job_;
+  return last_id_;
 }
 
-std::optional<Selectors::Outcome> Selectors::take_outcome(Job job) {
-  auto ended = outcomes_.extract(job);
+std::optional<Selectors::Outcome> Selectors::take_outcome(OperationId id) {
+  auto ended = outcomes_.extract(id);
   return ended.empty() ? std::nullopt : std::optional(std::move(ended.mapped()));
 }
 
@@ -85,7 +85,7 @@ std::optional<Selectors::Request> Selectors::next(std::optional<std::size_t> roo
     return Request{false, ProtobufWriter().bytes(kSelectorsField, query).take(), ++sequence};
   }
   for (Change& change : changes_)
-    if (holds_changes_) change.moved_ns = now_ns;  // This wait is not the router's fault.
+    if (holds_changes_) change.progress_ns = now_ns;  // This wait is not the router's fault.
   end_overdue(now_ns);
   auto request = room && !holds_changes_ ? next_part(*room, sequence, now_ns) : std::nullopt;
   if (room && !request) request = next_question(sequence, now_ns);
@@ -103,9 +103,9 @@ void Selectors::set_due(bool is_registered) {
 
 void Selectors::end_overdue(std::uint64_t now_ns) {
   if (is_changing_ && now_ns >= changes_.front().end_ns()) fail_change(changes_.front().timeout());
-  const auto ends = [&](const Progress& job) {
-    if (now_ns < job.end_ns()) return false;
-    outcomes_.emplace(job.job, std::unexpected(job.timeout()));
+  const auto ends = [&](const Progress& operation) {
+    if (now_ns < operation.end_ns()) return false;
+    outcomes_.emplace(operation.id, std::unexpected(operation.timeout()));
     return true;
   };
   std::erase_if(changes_, ends);
@@ -115,9 +115,9 @@ void Selectors::end_overdue(std::uint64_t now_ns) {
 void Selectors::fail_all(const Error& error) {
   if (is_changing_) fail_change(error);
   for (const Change& change : std::exchange(changes_, {}))
-    outcomes_.emplace(change.job, std::unexpected(error));
+    outcomes_.emplace(change.id, std::unexpected(error));
   for (const Search& search : std::exchange(searches_, {}))
-    outcomes_.emplace(search.job, std::unexpected(error));
+    outcomes_.emplace(search.id, std::unexpected(error));
 }
 
 void Selectors::withdraw_all() {
@@ -176,13 +176,13 @@ void Selectors::begin_changes() {
     const Status ok = is_changing_ ? Status{} : sync_.change(changes_.front().changes);
     is_changing_ = !is_changing_ && ok;
     if (is_changing_) continue;
-    outcomes_.emplace(changes_.front().job, ok ? Outcome(Found{}) : std::unexpected(ok.error()));
+    outcomes_.emplace(changes_.front().id, ok ? Outcome(Found{}) : std::unexpected(ok.error()));
     changes_.pop_front();
   }
 }
 
 void Selectors::fail_change(const Error& error) {
-  outcomes_.emplace(changes_.front().job, std::unexpected(error));
+  outcomes_.emplace(changes_.front().id, std::unexpected(error));
   changes_.pop_front();
   is_changing_ = false;
   sync_.revert();
@@ -241,7 +241,7 @@ void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::ui
   sync_.set_next(now_ns);
   has_told_problem_ = has_told_problem_ && sync_.has_work();
   for (Change& change : changes_)
-    change.moved_ns = now_ns;
+    change.progress_ns = now_ns;
 }
 
 void Selectors::take_refusal(const Error& error, std::uint64_t now_ns) {
@@ -266,7 +266,7 @@ std::optional<Selectors::Request> Selectors::next_question(std::uint32_t& sequen
       search.request = {false, fields_of(*question, search.wants_lease), ++sequence};
     // Repeating all searches at a fixed rate would keep a slow control plane overloaded.
     const bool backs_off = &search != &searches_.front() && !search.refusal;
-    const std::uint64_t waited_ns = backs_off ? now_ns - std::min(now_ns, search.moved_ns) : 0;
+    const std::uint64_t waited_ns = backs_off ? now_ns - std::min(now_ns, search.progress_ns) : 0;
     search.due_ns = now_ns + std::min(kRepeatNs + (2 * waited_ns), kNsPerSecond);
     return search.request;
   }
@@ -293,12 +293,12 @@ bool Selectors::take(const ResolveReply& reply, std::uint32_t sequence, std::uin
   if (reply.is_ok()) search->pages.take(reply.selected);
   if (reply.is_ok() && search->pages.next()) {
     search->request.reset();
-    search->moved_ns = search->due_ns = due_ns_ = now_ns;
+    search->progress_ns = search->due_ns = due_ns_ = now_ns;
     return true;
   }
   Found found = std::move(search->pages).result();
   found.leased = std::move(search->leased);
-  outcomes_.emplace(search->job,
+  outcomes_.emplace(search->id,
                     reply.is_ok() ? Outcome(std::move(found)) : std::unexpected(reply.error()));
   searches_.erase(search);
   return true;

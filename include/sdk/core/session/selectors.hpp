@@ -23,7 +23,7 @@ namespace sluice::agentlib {
 
 class Selectors {
  public:
-  using Job = std::uint64_t;
+  using OperationId = std::uint64_t;
   // What a search with a lease finds. An old router lists its agents in agent::Affected instead.
   struct Leased {
     // Each match comes with the index of the selector for which its lowest bit stands.
@@ -42,9 +42,10 @@ class Selectors {
   // A job fails at its deadline, or when the router has brought it no further for kPatienceNs. A
   // change that fails is undone.
   static constexpr std::uint64_t kPatienceNs = 10 * kNsPerSecond;
-  Job change(agent::SelectorChanges changes, std::uint64_t deadline_ns, std::uint64_t now_ns);
-  Job search(std::vector<Id> selectors, std::uint64_t deadline_ns, std::uint64_t now_ns,
-             bool wants_lease = false);
+  OperationId change(agent::SelectorChanges changes, std::uint64_t deadline_ns,
+                     std::uint64_t now_ns);
+  OperationId search(std::vector<Id> selectors, std::uint64_t deadline_ns, std::uint64_t now_ns,
+                     bool wants_lease = false);
   static Error timeout();
   // All leases end when this number changes.
   std::uint64_t recalls() const noexcept { return recalls_; }
@@ -62,7 +63,7 @@ class Selectors {
   }
   void set_pass_bytes(std::size_t bytes) noexcept { pass_bytes_ = bytes; }
   // Returns the outcome of a job that has ended, once.
-  std::optional<Outcome> take_outcome(Job job);
+  std::optional<Outcome> take_outcome(OperationId id);
   bool has_outcomes() const noexcept { return !outcomes_.empty(); }
   bool wants_any() const noexcept { return sync_.size() != 0; }
   // Why the router does not take the selectors again that the program has long had. Returns each
@@ -105,12 +106,14 @@ class Selectors {
  private:
   enum class Gap : std::uint8_t { kNone, kOpen, kCounted };
   struct Progress {
-    Job job = 0;
+    OperationId id = 0;
     std::uint64_t deadline_ns = 0;
-    std::uint64_t moved_ns = 0;
+    std::uint64_t progress_ns = 0;
     std::optional<Error> refusal = {};  // the last one that may pass
 
-    std::uint64_t end_ns() const noexcept { return std::min(deadline_ns, moved_ns + kPatienceNs); }
+    std::uint64_t end_ns() const noexcept {
+      return std::min(deadline_ns, progress_ns + kPatienceNs);
+    }
     Error timeout() const { return refusal.value_or(Selectors::timeout()); }
   };
   struct Change : Progress {
@@ -141,7 +144,7 @@ class Selectors {
   // Replies to requests up to this one may describe the selectors before the last part.
   std::optional<std::uint32_t> stale_sequence_;
   std::vector<Search> searches_;
-  std::map<Job, Outcome> outcomes_;
+  std::map<OperationId, Outcome> outcomes_;
   std::optional<Error> problem_;
   bool has_told_problem_ = false;
   bool holds_changes_ = false;
@@ -150,7 +153,7 @@ class Selectors {
   std::uint64_t gaps_ = 0;
   bool may_be_cached_ = false;  // by publishers
   bool merges_stand_ins_ = false;
-  Job last_job_ = 0;
+  OperationId last_id_ = 0;
   std::vector<std::uint64_t> to_release_;  // numbers of recalls
   std::uint64_t recalls_ = 0;
   std::uint64_t answered_ns_ = 0;

@@ -29,7 +29,7 @@ Session::Session(Identity identity, std::size_t datagram_bytes)
 
 void Session::set_routers(const RouterList& list, std::uint64_t now_ns) {
   identity_.routers = list.routers;
-  standing_.renumber(list);
+  responses_.renumber(list);
   selection_.set_routers(list, seed(), is_registered(), now_ns);
   tickets_.reset(list.routers.size());
   if (long_list_) encode_capabilities();  // The uploads refer to the old numbers.
@@ -53,7 +53,7 @@ void Session::note_credential(std::uint64_t now_ns) {
 
 std::optional<Session::Request> Session::next(const Time& now) {
   if (now.steady_ns >= credential_.next_ns() &&
-      credential_.look(now.steady_ns, now.epoch_ns / kNsPerSecond)) {
+      credential_.poll(now.steady_ns, now.epoch_ns / kNsPerSecond)) {
     note_credential(now.steady_ns);
   }
   const ReturnPath::Due check = return_path_.next(now.steady_ns);
@@ -79,7 +79,7 @@ std::optional<Session::Request> Session::next(const Time& now) {
 std::optional<Session::Request> Session::next_registration(const Time& now) {
   const auto due = registers_ ? selection_.next_registration(now.steady_ns) : std::nullopt;
   if (!due) return std::nullopt;
-  standing_.asked(due->router);
+  responses_.asked(due->router);
   if (const auto ticket = tickets_.send(*due, ++sequence_, now.steady_ns)) {
     const Envelope e = make_heartbeat(identity_.id, identity_.tenant, *ticket, sequence_,
                                       due->standby ? std::uint16_t{0} : selectors_digest_);
@@ -98,7 +98,7 @@ std::optional<Session::Request> Session::next_for_copy(const Time& now) {
   if (copy == nullptr) return std::nullopt;
   const std::string body = registration(copy->router(), true);
   const Selectors::Request& part = copy->next(room_beside(body), sequence_, now.steady_ns);
-  standing_.asked(copy->router());
+  responses_.asked(copy->router());
   return Request{copy->router(),
                  signed_request(MessageType::kRegister, body + part.fields, part.sequence, now)};
 }
@@ -221,7 +221,7 @@ std::string Session::registration(std::size_t router, bool standby) const {
 std::vector<Session::Request> Session::unregister(const Time& now) {
   std::vector<Request> requests;
   for (std::size_t router = 0; router < identity_.routers.size(); ++router) {
-    if (!standing_.was_asked(router)) continue;
+    if (!responses_.was_asked(router)) continue;
     requests.push_back({router, signed_request(MessageType::kUnregister, {}, ++sequence_, now)});
   }
   return requests;

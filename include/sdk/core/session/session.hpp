@@ -19,9 +19,9 @@
 #include "sdk/core/session/replies.hpp"
 #include "sdk/core/session/return_path.hpp"
 #include "sdk/core/session/router_list.hpp"
+#include "sdk/core/session/router_responses.hpp"
 #include "sdk/core/session/router_selection.hpp"
 #include "sdk/core/session/selectors.hpp"
-#include "sdk/core/session/standing.hpp"
 #include "sdk/core/session/tickets.hpp"
 #include "sdk/core/session/trust.hpp"
 #include "sluice/agent/request_clock.hpp"
@@ -170,11 +170,11 @@ class Session {
   std::size_t preferred_router() const noexcept { return selection_.preferred(); }
   // Why the last registration failed.
   const std::optional<Error>& error() const noexcept { return state_.error(); }
-  // Why the agent's calls must fail; nullptr if they may succeed. See Standing.
-  const Error* denial() const noexcept { return standing_.denial(selection_.first()); }
+  // Why the agent's calls must fail; nullptr if they may succeed. See RouterResponses.
+  const Error* denial() const noexcept { return responses_.denial(selection_.first()); }
   // Whether all routers refuse a credential that cannot be replaced.
   bool is_refused_for_good() const noexcept {
-    return !credential_.follows_file() && standing_.all_refuse_credential();
+    return !credential_.follows_file() && responses_.all_refuse_credential();
   }
   // How many registrations have failed because a router refused them.
   std::uint64_t refusals() const noexcept { return state_.refusals(); }
@@ -194,7 +194,7 @@ class Session {
   void forget_error() noexcept { state_.forget_error(); }
   // Number of consecutive registrations at this router without an answer.
   std::uint32_t unanswered(std::size_t router) const noexcept {
-    return standing_.unanswered(router);
+    return responses_.unanswered(router);
   }
 
   // Returns the requests that unregister the agent from every router it has tried to register at.
@@ -273,9 +273,9 @@ class Session {
   Identity identity_;
   CredentialKeeper credential_{identity_};
   RegistrationState state_;
-  Standing standing_{identity_.routers.size()};
+  RouterResponses responses_{identity_.routers.size()};
   Selectors selectors_;
-  RouterSelection selection_{identity_.routers.size(), selectors_, standing_};
+  RouterSelection selection_{identity_.routers.size(), selectors_, responses_};
   Tickets tickets_{identity_.routers.size(), selection_};
   std::uint64_t heartbeat_ns_ = 0;      // as the first router has granted it
   std::uint16_t selectors_digest_ = 0;  // of its last reply

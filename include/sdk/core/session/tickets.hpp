@@ -17,15 +17,16 @@ namespace sluice::agentlib {
 
 class Tickets {
  public:
-  Tickets(std::size_t routers, RouterSelection& selection) : of_(routers), selection_(selection) {}
+  Tickets(std::size_t routers, RouterSelection& selection)
+      : routers_(routers), selection_(selection) {}
   // Call this when the RouterSelection begins anew.
-  void reset(std::size_t routers) { of_.assign(routers, {}); }
+  void reset(std::size_t routers) { routers_.assign(routers, {}); }
 
   // Returns the ticket if a short heartbeat will do for this request, which is then sent with this
   // sequence number.
   std::optional<Ticket> send(const RouterSelection::Request& due, std::uint32_t sequence,
                              std::uint64_t now_ns) noexcept {
-    Router& router = of_[due.router];
+    Router& router = routers_[due.router];
     const std::uint32_t tries = router.open++;
     if (tries == 0) router.first_open = sequence;
     router.last_open = sequence;
@@ -36,7 +37,7 @@ class Tickets {
       return router.ticket;
     if (std::exchange(router.asked_changes, selection_.changes()) != selection_.changes())
       router.asked_sequence = sequence;
-    for (Router& other : of_)
+    for (Router& other : routers_)
       if (!due.standby && &other != &router) other.superseded_by = sequence;
     return std::nullopt;
   }
@@ -49,14 +50,14 @@ class Tickets {
   // Call this for each reply to a registration; a refusal has no ticket.
   void registered(std::size_t index, std::uint32_t sequence, const Granted& granted,
                   std::uint64_t now_ns) noexcept {
-    Router& router = of_[index];
+    Router& router = routers_[index];
     router.open = 0;
     router.ticket.reset();
     if (!granted.standby && router.superseded_by && is_since(sequence, *router.superseded_by))
       router.superseded_by.reset();
     // The reply may be to a registration from before the last change.
     if (!granted.ticket || !is_since(sequence, router.asked_sequence)) return;
-    for (Router& other : of_)
+    for (Router& other : routers_)
       if (!granted.standby && !other.standby) other.ticket.reset();
     router.ticket = granted.ticket;
     router.standby = granted.standby;
@@ -68,34 +69,34 @@ class Tickets {
 
   // Returns whether the sequence number is of a request that is still open, and closes all.
   bool answered(std::size_t index, std::uint32_t sequence) noexcept {
-    Router& router = of_[index];
+    Router& router = routers_[index];
     return is_since(sequence, router.first_open) && is_since(router.last_open, sequence) &&
            std::exchange(router.open, 0) != 0;
   }
   // Whether there is a ticket for the agent as it is now.
   bool is_valid(std::size_t index, std::uint64_t now_ns) const noexcept {
-    const Router& router = of_[index];
+    const Router& router = routers_[index];
     return router.ticket && router.changes == selection_.changes() && now_ns < router.until_ns;
   }
   // Whether another router may have a later registration than this one has answered. That router
   // would take the agent over, because routers compare only the times of signed registrations.
   bool is_superseded(std::size_t index) const noexcept {
-    return of_[index].superseded_by.has_value();
+    return routers_[index].superseded_by.has_value();
   }
-  bool is_standby(std::size_t index) const noexcept { return of_[index].standby; }
+  bool is_standby(std::size_t index) const noexcept { return routers_[index].standby; }
   // Returns whether there was a ticket.
   bool forget(std::size_t index) noexcept {
-    return std::exchange(of_[index].ticket, std::nullopt).has_value();
+    return std::exchange(routers_[index].ticket, std::nullopt).has_value();
   }
   // The router has said that the ticket ends earlier. The time is drawn only once: the earliest of
   // many draws would bring all agents together at the beginning.
   void ends_in(std::size_t index, std::uint64_t wait_ns, std::uint64_t now_ns) noexcept {
-    Router& router = of_[index];
+    Router& router = routers_[index];
     if (std::exchange(router.is_ending, true)) return;
     router.register_ns = std::min(router.register_ns, now_ns + selection_.between(wait_ns, 0, 90));
   }
   void register_at(std::size_t index, std::uint64_t time_ns) noexcept {
-    of_[index].register_ns = time_ns;
+    routers_[index].register_ns = time_ns;
   }
 
  private:
@@ -119,7 +120,7 @@ class Tickets {
     return static_cast<std::int32_t>(sequence - first) >= 0;
   }
 
-  std::vector<Router> of_;
+  std::vector<Router> routers_;
   RouterSelection& selection_;
 };
 

@@ -22,28 +22,28 @@ TrustKeeper::TrustKeeper(std::uint16_t own_tenant, std::uint64_t spread,
                          const agent::Pass* pass) noexcept
     : own_tenant_(own_tenant),
       spread_(spread),
-      said_(pass != nullptr ? Seal::kOffered : Seal::kOff),
+      announced_(pass != nullptr ? Seal::kOffered : Seal::kOff),
       is_sealed_pass_(pass != nullptr && pass->claims.sealed),
       pending_until_ns_(pass != nullptr ? UINT64_MAX : 0) {}
 
 Seal TrustKeeper::seal() const noexcept {
-  return is_sealed_pass_ ? Seal::kRequired : proven_.value_or(said_);
+  return is_sealed_pass_ ? Seal::kRequired : proven_.value_or(announced_);
 }
 
-const Trust* TrustKeeper::find(std::uint16_t tenant) const noexcept {
+const TenantTrust* TrustKeeper::find(std::uint16_t tenant) const noexcept {
   const auto entry = std::ranges::find(entries_, tenant, &Entry::tenant);
   return entry == entries_.end() || !entry->trust ? nullptr : &*entry->trust;
 }
 
-void TrustKeeper::registered(const agent::Pass* pass, Seal said, bool is_rare,
+void TrustKeeper::registered(const agent::Pass* pass, Seal announced, bool has_ticket,
                              std::uint64_t now_ns) {
   constexpr std::uint64_t kPendingNs = 2 * kNsPerSecond;
-  const bool is_news = said_ != said || (pass != nullptr && asker_ != *pass);
-  said_ = pass != nullptr ? said : Seal::kOff;
+  const bool has_changed = announced_ != announced || (pass != nullptr && signing_pass_ != *pass);
+  announced_ = pass != nullptr ? announced : Seal::kOff;
   is_sealed_pass_ = pass != nullptr && pass->claims.sealed;
   if (pass == nullptr) proven_.reset();
   ++changes_;
-  if (seal() == Seal::kOff && said_ == Seal::kOff) {
+  if (seal() == Seal::kOff && announced_ == Seal::kOff) {
     pending_until_ns_ = 0;
     return entries_.clear();
   }
@@ -52,7 +52,7 @@ void TrustKeeper::registered(const agent::Pass* pass, Seal said, bool is_rare,
     pending_until_ns_ = now_ns + kPendingNs;
   }
   for (Entry& entry : entries_)
-    ask_after(entry, is_news ? 0 : is_rare ? kNsPerSecond : kMinuteNs, now_ns);
+    ask_after(entry, has_changed ? 0 : has_ticket ? kNsPerSecond : kMinuteNs, now_ns);
 }
 
 void TrustKeeper::ask_after(Entry& entry, std::uint64_t pause_ns, std::uint64_t now_ns) noexcept {
@@ -93,8 +93,8 @@ std::optional<std::uint16_t> TrustKeeper::next(std::uint64_t now_ns) {
 void TrustKeeper::asked(std::uint16_t tenant, std::uint32_t sequence, std::string mac,
                         const agent::Pass& pass) {
   constexpr std::size_t kMostQuestions = 4;
-  if (asker_ != pass) {
-    asker_ = pass;
+  if (signing_pass_ != pass) {
+    signing_pass_ = pass;
     for (Entry& entry : entries_)
       entry.questions.clear();
   }
@@ -106,13 +106,13 @@ void TrustKeeper::asked(std::uint16_t tenant, std::uint32_t sequence, std::strin
 bool TrustKeeper::take(const ResolveReply& reply, std::uint32_t sequence, std::uint64_t now_ns) {
   for (Entry& entry : entries_) {
     const auto question = std::ranges::find(entry.questions, sequence, &Question::sequence);
-    if (question == entry.questions.end() || !asker_) continue;
+    if (question == entry.questions.end() || !signing_pass_) continue;
     const bool is_own = entry.tenant == own_tenant_;
     if (!reply.is_ok()) {  // it proves nothing, so it changes nothing
       if (is_own) refusal_ = reply.error().message();
       return true;
     }
-    const agent::Mac mac = agent::trust_mac(asker_->secret, question->mac, reply.trust);
+    const agent::Mac mac = agent::trust_mac(signing_pass_->secret, question->mac, reply.trust);
     const bool is_proven = reply.trust_mac.size() == mac.size() &&
                            CRYPTO_memcmp(reply.trust_mac.data(), mac.data(), mac.size()) == 0;
     auto trust = is_proven ? read_trust(reply.trust) : std::nullopt;
@@ -128,9 +128,9 @@ bool TrustKeeper::take(const ResolveReply& reply, std::uint32_t sequence, std::u
   return false;
 }
 
-void TrustKeeper::take_own(const Trust& trust) {
+void TrustKeeper::take_own(const TenantTrust& trust) {
   proven_ = trust.seal;
-  vouched_ = trust.voucher.empty() ? std::nullopt : asker_;
+  vouched_ = trust.voucher.empty() ? std::nullopt : signing_pass_;
   pending_until_ns_ = 0;
   refusal_.clear();
   ++changes_;

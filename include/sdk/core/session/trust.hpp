@@ -20,19 +20,19 @@ class TrustKeeper {
   // nullptr if the agent cannot seal.
   TrustKeeper(std::uint16_t own_tenant, std::uint64_t spread, const agent::Pass* pass) noexcept;
 
-  // Call this when the first router has accepted a registration with this pass. `is_rare`: short
+  // Call this when the first router has accepted a registration with this pass. `has_ticket`: short
   // heartbeats renew the lease, so the registration may have been asked for because of a change.
-  void registered(const agent::Pass* pass, Seal said, bool is_rare, std::uint64_t now_ns);
+  void registered(const agent::Pass* pass, Seal announced, bool has_ticket, std::uint64_t now_ns);
 
   Seal seal() const noexcept;
   // Whether the reply to the last registration has enabled encryption.
-  bool router_seals() const noexcept { return said_ != Seal::kOff; }
+  bool router_seals() const noexcept { return announced_ != Seal::kOff; }
   // Whether the first answer is worth waiting for.
   bool is_pending(std::uint64_t now_ns) const noexcept { return now_ns < pending_until_ns_; }
   // The pass that the own voucher is for; nullptr without a voucher.
   const agent::Pass* vouched() const noexcept { return vouched_ ? &*vouched_ : nullptr; }
   // Returns nullptr if there is no answer about the tenant, or it is too old.
-  const Trust* find(std::uint16_t tenant) const noexcept;
+  const TenantTrust* find(std::uint16_t tenant) const noexcept;
   // Grows when seal(), vouched() or the own tenant's answer may have changed.
   std::uint32_t changes() const noexcept { return changes_; }
   // Why the router has given no voucher; empty if it has not said so.
@@ -55,24 +55,24 @@ class TrustKeeper {
   };
   struct Entry {
     std::uint16_t tenant = 0;
-    std::optional<Trust> trust;
+    std::optional<TenantTrust> trust;
     std::uint64_t answered_ns = 0;
     std::uint64_t asked_ns = 0;
     std::uint64_t due_ns = 0;
     std::uint32_t tries = 0;          // since the last answer
-    std::vector<Question> questions;  // the last few, all signed with asker_
+    std::vector<Question> questions;  // the last few, all signed with signing_pass_
   };
 
   void ask_after(Entry& entry, std::uint64_t pause_ns, std::uint64_t now_ns) noexcept;
-  void take_own(const Trust& trust);
+  void take_own(const TenantTrust& trust);
 
   std::uint16_t own_tenant_;
   std::uint64_t spread_;
   std::vector<Entry> entries_;
-  std::optional<agent::Pass> asker_;
+  std::optional<agent::Pass> signing_pass_;
   std::optional<agent::Pass> vouched_;
-  Seal said_ = Seal::kOff;      // by the reply to a registration, which anybody could forge
-  std::optional<Seal> proven_;  // by the last answer
+  Seal announced_ = Seal::kOff;  // by the reply to a registration, which anybody could forge
+  std::optional<Seal> proven_;   // by the last answer
   bool is_sealed_pass_ = false;
   std::uint64_t pending_until_ns_ = 0;
   std::uint32_t changes_ = 0;

@@ -44,7 +44,7 @@ TEST(Gcm, AgreesWithEvpAndDetectsAnyFlippedBit) {
     const std::span text = std::span(all).subspan(known, length);
     std::byte* tag = &all[known + length];
     const std::vector plaintext(text.begin(), text.end());
-    const Gcm::Job job{key, counter, header.first(known / 2), header.subspan(known / 2), text};
+    const Gcm::Input job{key, counter, header.first(known / 2), header.subspan(known / 2), text};
 
     auto wanted = all;
     seal_with_evp(key, counter, static_cast<int>(known), wanted);

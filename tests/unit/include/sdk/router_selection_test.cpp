@@ -25,8 +25,8 @@ class RouterSelectionTest : public ::testing::Test {
   // Passes a positive reply to the selection in the same way as the session.
   void accept(std::size_t router, const RegisterReply& reply = {},
               std::optional<std::uint32_t> sequence = std::nullopt) {
-    standing_.asked(router);
-    standing_.answered(router);
+    responses_.asked(router);
+    responses_.answered(router);
     const std::size_t first = selection_.first();
     selection_.take_router_status(router, reply, is_closing_);
     selection_.take_answer(router, {true, reply.standby, reply.leaving, kNsPerSecond}, now_ns_);
@@ -54,8 +54,8 @@ class RouterSelectionTest : public ::testing::Test {
   }
 
   Selectors selectors_;
-  Standing standing_{2};
-  RouterSelection selection_{2, selectors_, standing_};
+  RouterResponses responses_{2};
+  RouterSelection selection_{2, selectors_, responses_};
   std::uint64_t now_ns_ = kNsPerSecond;
   std::uint32_t sequence_ = 0;
   bool is_closing_ = false;
@@ -100,8 +100,8 @@ TEST_F(RouterSelectionTest, StaysIfTheNextRouterRefusesTheAgent) {
 }
 
 TEST_F(RouterSelectionTest, AMoveToASilentRouterIsAFailover) {
-  standing_.asked(1);
-  standing_.asked(1);
+  responses_.asked(1);
+  responses_.asked(1);
   accept(0, {.leaving = true});
   EXPECT_TRUE(selection_.is<FailingOver>());
 }

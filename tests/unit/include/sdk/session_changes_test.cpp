@@ -113,16 +113,18 @@ class SessionChangesTest : public ::testing::Test {
     session_->input(0, notice, text_of(about), now_ns_);
   }
 
-  Selectors::Outcome finish(Selectors::Job job) {
+  Selectors::Outcome finish(Selectors::OperationId job) {
     for (int i = 0; i < 3000; ++i, run(10 * kMs))
       if (auto outcome = session_->selectors().take_outcome(job)) return *outcome;
     return fail(ErrorCode::kInternal, "the job never ended");
   }
-  Selectors::Job want(int first, int last, std::uint64_t deadline_ns = UINT64_MAX) {
+  Selectors::OperationId want(int first, int last, std::uint64_t deadline_ns = UINT64_MAX) {
     return session_->selectors().change({.add = texts(first, last), .remove = {}}, deadline_ns,
                                         now_ns_);
   }
-  Selectors::Job search() { return session_->selectors().search({Id{{1}}}, UINT64_MAX, now_ns_); }
+  Selectors::OperationId search() {
+    return session_->selectors().search({Id{{1}}}, UINT64_MAX, now_ns_);
+  }
   std::vector<std::string> texts(int first, int last) const {
     std::vector<std::string> all;
     for (int i = first; i < last; ++i)
