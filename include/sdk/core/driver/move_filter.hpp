@@ -1,5 +1,5 @@
-// While an agent moves, two routers serve it for a moment, and both deliver each post to all
-// replicas. This class recognises the second copy. Has no clock; one thread.
+// While an agent moves, two routers serve it for a moment, so it receives a post to all replicas
+// twice. This class recognises the second copy. Has no clock; one thread.
 #pragma once
 
 #include <cstddef>
@@ -14,9 +14,10 @@ namespace sluice::agentlib {
 
 class MoveFilter {
  public:
-  // Call this repeatedly while the agent changes its router.
+  // Enables the filter for five seconds. Call this repeatedly while the agent changes its router.
   void note_move(std::uint64_t now_ns) noexcept { until_ns_ = now_ns + (5 * kNsPerSecond); }
 
+  // Returns true if another router has already delivered this post, so the caller must drop it.
   bool is_copy(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
     constexpr std::size_t kMaxPosts = 65'536;
     if (now_ns >= until_ns_) {
@@ -36,10 +37,11 @@ class MoveFilter {
   }
 
  private:
+  // A post is identified by its timestamp, sequence number and sender.
   using Post = std::tuple<std::uint64_t, std::uint32_t, Id>;
 
-  std::map<Post, std::size_t> routers_;  // that have delivered the first copies
-  std::uint64_t until_ns_ = 0;
+  std::map<Post, std::size_t> routers_;  // The router that delivered each post first.
+  std::uint64_t until_ns_ = 0;           // The filter is disabled from this time on.
 };
 
 }  // namespace sluice::agentlib

@@ -218,7 +218,6 @@ void Channels::take_unknown_channel(const Datagram::Head& head, std::uint64_t no
   }
 }
 
-// Begins a handshake for the sake of a frame. Returns false if that has been in vain for long.
 bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   SealLink& link = links_.use(from, now_ns);
@@ -253,7 +252,6 @@ void Channels::pass_offer(Datagram::Head head, const Channel& channel, std::uint
   engine_.take_judged({head.envelope, bytes_of_frame(head), channel.caller.get()}, now_ns);
 }
 
-// Gives the engine the frames that have waited for this channel. Returns whether it answers any.
 bool Channels::pass_kept(SealLink& link, const Channel& channel, std::uint64_t now_ns) {
   bool is_answered = false;
   for (const Datagram::Head& head : std::exchange(link.kept, {})) {
@@ -313,8 +311,6 @@ void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
     engine_.deny(from, head.frame, denied_type::kClear);
 }
 
-// Another agent of the tenant acts on another setting, so the router may have
-// news for this one.
 void Channels::recheck_seal_mode(const Envelope& envelope, std::uint64_t now_ns) {
   if (session_.seals() && envelope.tenant.get() == session_.identity().tenant &&
       recheck_limit_.allow(now_ns)) {

@@ -1,6 +1,5 @@
-// What the library takes from libcrypto to encrypt: AES-256-GCM and X25519. All of it fails, and
-// none crashes, once exit() has begun to free libcrypto's state. Each object is for one thread at a
-// time.
+// Wraps AES-256-GCM and X25519 from libcrypto. Once exit() has begun to free libcrypto's state, all
+// operations fail instead of crashing. Each object is for one thread at a time.
 #pragma once
 
 #include <openssl/types.h>
@@ -18,8 +17,8 @@ class GcmContext;
 
 using Key = std::array<std::uint8_t, 32>;
 
-// exit() frees libcrypto's state while the threads of open agents still run. It waits for those
-// that hold one of these, and later ones are false.
+// A guard that keeps exit() from freeing libcrypto's state while an agent's thread uses it. If the
+// guard converts to false, that cleanup has begun and libcrypto must not be called.
 class LibcryptoUse {
  public:
   LibcryptoUse() noexcept;
@@ -30,8 +29,8 @@ class LibcryptoUse {
   explicit operator bool() const noexcept;
 };
 
-// The nonce is four zero bytes and a counter, as in Noise. Keeping a key saves a third of the time
-// for a short text, so use one object for each direction.
+// AES-256-GCM with a nonce of four zero bytes and a counter, as in Noise. Reusing the previous key
+// saves a third of the time for a short text, so use one object for each direction.
 class Gcm {
  public:
   static constexpr std::size_t kTagBytes = 16;
@@ -39,12 +38,13 @@ class Gcm {
   struct Input {
     const Key& key;
     std::uint64_t counter = 0;
-    std::span<const std::byte> known;            // is covered by the tag, but not encrypted
-    std::span<const std::byte> more_known = {};  // follows it
-    std::span<const std::byte> text = {};
+    std::span<const std::byte> known;            // Associated data, which is only authenticated.
+    std::span<const std::byte> more_known = {};  // A second part of the associated data.
+    std::span<const std::byte> text = {};        // The bytes to encrypt or decrypt.
   };
 
-  // Both write as many bytes to `out` as the text has.
+  // These encrypt and decrypt the text into `out`, which must have the same size. They return false
+  // if libcrypto fails or the tag is wrong.
   bool seal(const Input& input, std::byte* out, std::byte* tag);
   bool open(const Input& input, std::byte* out, const std::byte* tag);
 
@@ -55,8 +55,8 @@ class Gcm {
 
   bool run(const Input& input, std::byte* out, bool seals);
 
-  std::unique_ptr<GcmContext, Free> context_;  // made at the first use
-  std::optional<Key> key_;                     // that it has
+  std::unique_ptr<GcmContext, Free> context_;  // This is created at the first use.
+  std::optional<Key> key_;                     // The key that is loaded into `context_`.
 };
 
 // A key pair of X25519. Copies share the secret.
@@ -65,7 +65,8 @@ class KeyPair {
   static std::optional<KeyPair> of(const Key& secret);
 
   const Key& public_key() const noexcept { return public_key_; }
-  // Returns nullopt for a key of low order, with which the result would be known to all.
+  // Returns the Diffie-Hellman shared secret. Returns nullopt for a public key of low order, which
+  // would make the secret predictable.
   std::optional<Key> agree(const Key& other) const;
 
  private:

@@ -22,21 +22,24 @@ class GcmContext {
   GcmContext(const GcmContext&) = delete;
   GcmContext& operator=(const GcmContext&) = delete;
 
-  // An empty key keeps the previous one.
+  // Starts to encrypt a message if `seals` is set, and otherwise to decrypt one. An empty key keeps
+  // the previous key.
   bool begin(bool seals, std::span<const std::uint8_t> key,
              std::span<const std::uint8_t> nonce) noexcept;
   // If `out` is null, the bytes are only authenticated.
   bool update(std::byte* out, std::span<const std::byte> in) noexcept;
+  // Finishes the encryption and writes the authentication tag.
   bool end_sealing(std::span<std::byte> tag) noexcept;
   // Returns false if the tag is wrong.
   bool end_opening(std::span<const std::byte> tag) noexcept;
 
  private:
   GcmContext() = default;
+  // Looks up the provider's functions and creates its context.
   bool bind(const OSSL_DISPATCH* functions, void* provider_context) noexcept;
   bool end_text() noexcept;
 
-  EVP_CIPHER* cipher_ = nullptr;  // keeps the provider loaded
+  EVP_CIPHER* cipher_ = nullptr;  // This reference keeps the provider loaded.
   void* context_ = nullptr;
   OSSL_FUNC_cipher_freectx_fn* free_ = nullptr;
   OSSL_FUNC_cipher_encrypt_init_fn* begin_sealing_ = nullptr;

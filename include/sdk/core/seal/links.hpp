@@ -1,6 +1,6 @@
-// What an agent keeps to seal its datagrams with one other agent: channels, its own hello, and the
-// frames that wait for a channel. Anybody can make it begin a link, so those without an open
-// channel are few and short-lived. Has no clock; one thread.
+// A link is an agent's encryption state for one peer: the channels, the pending hello, and the
+// frames that wait for a channel. An unauthenticated datagram can create a link, so links without
+// an open channel are limited in number and lifetime. Has no clock; one thread.
 #pragma once
 
 #include <cstddef>
@@ -19,7 +19,8 @@
 namespace sluice::agentlib {
 
 struct SealLink {
-  static constexpr std::uint64_t kUnopenedNs = 5 * kNsPerSecond;  // of anything in a handshake
+  // The lifetime of all state of an unfinished handshake.
+  static constexpr std::uint64_t kUnopenedNs = 5 * kNsPerSecond;
 
   // This agent's hello, until it is answered.
   struct PendingHello {
@@ -29,15 +30,15 @@ struct SealLink {
     std::uint32_t edition = 0;
     std::uint64_t made_ns = 0;
   };
-  // Since when one start of the other agent sends frames that no channel takes.
+  // The period in which one incarnation of the peer has sent frames for which there is no channel.
   struct Wait {
     std::uint64_t incarnation = 0;
     std::uint64_t since_ns = 0;
     std::uint64_t last_ns = 0;
-    std::uint32_t hellos = 0;
+    std::uint32_t hellos = 0;  // The number of hellos sent in this period.
   };
 
-  // The newest open channel, unless it has ended.
+  // Returns the channel for sending, which is the newest open one, or null if that has expired.
   Channel* sender(std::uint64_t now_ns) noexcept {
     const bool holds =
         !open.empty() && now_ns < open.back().end_ns && open.back().sent < Channel::kMostCount;
@@ -45,27 +46,30 @@ struct SealLink {
   }
   // Finds a channel, open or not, by this agent's number.
   Channel* find(std::uint32_t number, std::uint64_t now_ns) noexcept;
+  // Finds the channel that was created for the hello with this ephemeral key.
   const Channel* find_by_hello(const Key& ephemeral) const noexcept;
   void add_unopened(Channel channel);
-  // Makes it the one that sends. It may be one of `unopened`.
+  // Opens the channel and makes it the sender(). It may come from `unopened`.
   Channel& add_open(Channel channel);
-  // Keeps an offer, or the head of a sealed datagram that cannot be opened.
+  // Queues an offer, or the head of a sealed datagram that cannot be opened, in `kept`.
   void keep(const Datagram::Head& head);
-  // Notes such a frame. Returns false once several hellos have been in vain for `patience_ns`.
+  // Records a frame for which there is no channel. Returns false once several hellos have failed to
+  // open one within `patience_ns`.
   bool note_waiting_frame(std::uint64_t incarnation, std::uint64_t patience_ns,
                           std::uint64_t now_ns) noexcept;
 
-  std::vector<Channel> open;  // all receive; the newest is the last
-  std::vector<Channel> unopened;
+  std::vector<Channel> open;      // All of these can receive. The last one is the newest.
+  std::vector<Channel> unopened;  // These await the initiator's first sealed datagram.
   std::unique_ptr<PendingHello> pending_hello;
-  std::vector<Datagram::Head> kept;
+  std::vector<Datagram::Head> kept;  // The frames that wait for a channel.
   Wait wait;
   std::uint64_t hello_sent_ns = 0;
   std::uint64_t used_ns = 0;
-  std::uint64_t heard_ns = 0;  // when the other agent last proved itself
+  std::uint64_t heard_ns = 0;  // When the last authenticated datagram arrived.
   RateLimit handshakes{16, 20 * kNsPerMs};
 };
 
+// The links of one agent, by the id of the peer.
 class SealLinks {
  public:
   static constexpr std::size_t kMostUnopened = 1024;
@@ -77,14 +81,14 @@ class SealLinks {
   SealLink& use(const Id& agent, std::uint64_t now_ns);
 
   std::uint64_t next_ns() const noexcept { return sweep_ns_; }
-  // Removes what has ended, and links that were not used for `idle_ns`. Returns how many answered
-  // hellos have opened no channel.
+  // Removes expired channels and handshakes, and links that were not used for `idle_ns`. Call this
+  // at next_ns(). Returns how many channels have expired without being opened.
   std::size_t sweep(std::uint64_t idle_ns, std::uint64_t now_ns);
 
  private:
   std::unordered_map<Id, SealLink, IdHash> links_;
-  std::pair<const Id, SealLink>* last_ = nullptr;  // the last result of find()
-  Fifo<Id> newest_;                                // the links that were added last
+  std::pair<const Id, SealLink>* last_ = nullptr;  // Caches the last result of find().
+  Fifo<Id> newest_;                                // The most recently added links, oldest first.
   std::uint64_t sweep_ns_ = kNever;
 };
 

@@ -26,13 +26,15 @@ struct Keys {
   }
 };
 
-// One side of a handshake. `ephemeral` must be new, and be used for nothing else.
+// The keys of one side of a handshake. `lasting` is the static key in Noise's terms. `ephemeral`
+// must be new, and be used for nothing else.
 struct Party {
   KeyPair lasting;
   KeyPair ephemeral;
 };
 
-// A hello is not encrypted, so its payload can be judged before any work is done.
+// The initiator's message. It is not encrypted, so its payload can be checked before any key
+// agreement.
 struct Hello {
   Key ephemeral;
   Key lasting;
@@ -41,20 +43,23 @@ struct Hello {
 std::string write_hello(const Party& initiator, std::string_view payload);
 std::optional<Hello> read_hello(std::string_view message) noexcept;
 
+// The responder's result: the message to send, and the keys of the channel.
 struct Answer {
   std::string welcome;
   Keys keys;
 };
-// Returns nullopt if a key of the hello is unusable.
+// Runs the responder's side. Returns nullopt if a key of the hello is unusable.
 std::optional<Answer> answer(const Party& responder, std::string_view prologue, const Hello& hello,
                              std::string_view payload);
 
+// The initiator's result: the responder's static key and payload, and the keys of the channel.
 struct Outcome {
-  Key lasting;  // the responder's
+  Key lasting;
   std::string payload;
   Keys keys;
 };
-// Returns nullopt unless the welcome answers this very hello. May be tried with several.
+// Completes the initiator's side. Returns nullopt if the welcome does not answer this hello. The
+// caller may then try another welcome.
 std::optional<Outcome> finish(const Party& initiator, std::string_view prologue, const Hello& hello,
                               std::string_view welcome);
 

@@ -1,6 +1,7 @@
-// The payloads of a handshake: how this agent introduces itself, and whether to believe another
-// one. A voucher that has been checked is remembered, because all instances of a service show the
-// same. Has no clock; one thread.
+// Writes this agent's handshake payload and verifies those of its peers. A payload contains a
+// voucher, which is a certificate from a router that binds a public key to a service. Verified
+// vouchers are cached, because all replicas of a service present the same one. Has no clock; one
+// thread.
 #pragma once
 
 #include <cstdint>
@@ -18,22 +19,23 @@
 
 namespace sluice::agentlib {
 
-// What an agent says of itself in a handshake, beside its voucher and its name.
+// The parameters that an agent sends in a handshake, in addition to its voucher and name.
 struct HandshakeTerms {
-  std::uint64_t incarnation = 0;
-  std::uint32_t features = 0;
-  std::uint32_t channel = 0;
+  std::uint64_t incarnation = 0;  // Identifies this run of the sender's program.
+  std::uint32_t features = 0;     // The sender's agent_feature bits.
+  std::uint32_t channel = 0;      // The number under which the sender receives on the new channel.
 };
 
+// The verified identity and parameters of a peer.
 struct Introduction {
   std::shared_ptr<const Caller> caller;
   HandshakeTerms terms;
 };
 
-// Why an introduction is not believed.
+// The reason why a peer's handshake payload is rejected.
 struct HandshakeError {
   const char* text;
-  bool lacks_trust = false;  // the router's next answer may end it
+  bool lacks_trust = false;  // A key is missing, which the router may still provide.
 };
 
 class VoucherKeeper {
@@ -41,20 +43,22 @@ class VoucherKeeper {
   // `trust` must outlive this object.
   VoucherKeeper(const TrustKeeper& trust, std::uint16_t tenant, std::string_view name);
 
-  // Call this after each change of the TrustKeeper.
+  // Loads the agent's own voucher and key. Call this after each change of the TrustKeeper.
   void refresh();
-  // The agent's key, or nullptr if it has no voucher that holds at this time.
+  // Returns the agent's static key, or null if it has no voucher that is valid at this time.
   const KeyPair* key(std::uint64_t now_s) const noexcept {
     return key_ && now_s < until_s_ ? &*key_ : nullptr;
   }
+  // Returns when the agent's voucher expires, in Unix time.
   std::uint64_t until_s() const noexcept { return until_s_; }
+  // Returns whether the tenant wants payloads to be authenticated, but not encrypted.
   bool is_readable() const noexcept { return is_readable_; }
-  // Grows when channels should be renewed, because the agent would introduce itself otherwise.
+  // Returns a number that grows when the pass or is_readable() changes. Channels are then renewed.
   std::uint32_t edition() const noexcept { return edition_; }
 
-  // Needs a key().
+  // Returns this agent's handshake payload. key() must not be null.
   std::string introduce(const HandshakeTerms& terms) const;
-  // `key`: the other agent's static key in the handshake; `envelope`: of its datagram.
+  // Verifies a peer's payload against its static `key` and the sender in its datagram's `envelope`.
   std::expected<Introduction, HandshakeError> check(std::string_view payload, const Key& key,
                                                     const Envelope& envelope, std::uint64_t now_s);
 
@@ -66,14 +70,14 @@ class VoucherKeeper {
 
   const TrustKeeper& trust_;
   std::uint16_t tenant_;
-  std::string instance_;
+  std::string instance_;  // The last part of the agent's name.
   std::optional<KeyPair> key_;
-  std::string claims_;  // of the pass that the key belongs to
+  std::string claims_;  // The serialised claims of the pass from which `key_` is derived.
   std::string voucher_;
   std::uint64_t until_s_ = 0;
   bool is_readable_ = false;
   std::uint32_t edition_ = 0;
-  std::map<Key, Claims> checked_;  // by the hash of signer, key and voucher
+  std::map<Key, Claims> checked_;  // Verified vouchers, by the hash of signer, key and voucher.
 };
 
 }  // namespace sluice::agentlib

@@ -30,7 +30,6 @@ std::string CredentialKeeper::sign(const Envelope& envelope, std::string_view bo
   return payload.take();
 }
 
-// Returns whether the file has a new credential, which is then in use.
 bool CredentialKeeper::read_file() {
   Identity read;
   Status ok = read_identity(read, file_.path());

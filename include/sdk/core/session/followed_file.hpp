@@ -1,5 +1,5 @@
-// A file that an agent reads again when it has changed, whether it was written in place, or
-// replaced by a rename or behind a link. One thread at a time.
+// Detects that a file has changed, whether it was written in place, replaced by a rename, or
+// replaced behind a symbolic link. One thread at a time.
 #pragma once
 
 #include <sys/stat.h>
@@ -16,26 +16,28 @@ namespace sluice::agentlib {
 
 class FollowedFile {
  public:
-  // The first look counts as a change: the file may be newer than what the caller has read.
+  // The first check reports a change, because the file may be newer than what the caller has read.
   explicit FollowedFile(const std::string& path) {
     std::error_code ignored;  // the program may change its directory later
     if (!path.empty()) path_ = std::filesystem::absolute(path, ignored);
     if (!state()) path_.clear();  // a pipe cannot be read again
   }
 
+  // Returns false if the path was empty or did not name a regular file.
   bool is_followed() const noexcept { return !path_.empty(); }
   const std::string& path() const noexcept { return path_; }
-  // Returns whether the file has changed since the last call. One that is gone has not: some
-  // programs remove it once the agent is open.
+  // Returns whether the file has changed since the last call. A removal is not a change, because
+  // some programs remove the file once the agent is open.
   bool has_changed() {
     const auto before = std::exchange(seen_, state());
     if (seen_ != before) problem_.clear();
     is_settled_ = seen_ == before;
     return seen_ && !is_settled_;
   }
-  bool was_there() const noexcept { return seen_.has_value(); }  // at that look
-  // Keeps the reason why the file cannot be used. It may be half written, so take_problem() returns
-  // the reason only if the next look finds no change.
+  // Returns whether the file existed at the last call of has_changed().
+  bool was_there() const noexcept { return seen_.has_value(); }
+  // Stores why the file cannot be used. The file may be half written, so take_problem() returns the
+  // reason only if the next check finds no change.
   void set_problem(std::string why) { problem_ = std::move(why); }
   std::optional<std::string> take_problem() {
     if (!is_settled_ || problem_.empty()) return std::nullopt;
@@ -43,6 +45,7 @@ class FollowedFile {
   }
 
  private:
+  // The inode, the size, and the time of the last change in seconds and nanoseconds.
   using State = std::array<std::int64_t, 4>;
 
   std::optional<State> state() const {
@@ -56,7 +59,7 @@ class FollowedFile {
 
   std::string path_;
   std::optional<State> seen_;
-  bool is_settled_ = false;  // the last look has found no change
+  bool is_settled_ = false;  // The last check found no change.
   std::string problem_;
 };
 

@@ -21,13 +21,13 @@ class LongList {
  public:
   struct Part {
     std::size_t router;
-    std::string body;  // of a request of the type `register`
+    std::string body;  // The body of the Register request that carries the part.
   };
 
   explicit LongList(std::string text)
       : text_(std::move(text)), digest_(agent::digest_of_list(text_)) {}
 
-  // Returns the beginning of a registration with this list.
+  // Returns the first bytes of a registration, which refer to this list by its digest.
   std::string reference() const { return body_with(0, {}); }
 
   // Takes a router's request for the text from `offset` on. Returns false if the router asks for
@@ -47,7 +47,7 @@ class LongList {
   bool has_parts() const noexcept { return !unsent_.empty(); }
   // Returns the next part to send. `room` is the space for its body in a datagram.
   std::optional<Part> next(std::size_t room) {
-    constexpr std::size_t kFieldBytes = 32;  // around the text
+    constexpr std::size_t kFieldBytes = 32;  // The protobuf fields around the text need this much.
     if (unsent_.empty()) return std::nullopt;
     auto& [router, offset] = *unsent_.begin();
     const std::size_t bytes = std::max(room, 2 * kFieldBytes) - kFieldBytes;
@@ -67,8 +67,8 @@ class LongList {
 
   std::string text_;
   std::string digest_;
-  std::map<std::size_t, std::size_t> requested_;  // offsets by router
-  std::map<std::size_t, std::size_t> unsent_;     // offsets by router
+  std::map<std::size_t, std::size_t> requested_;  // The offset that each router requested last.
+  std::map<std::size_t, std::size_t> unsent_;     // The offset of the next part for each router.
 };
 
 }  // namespace sluice::agentlib

@@ -1,8 +1,9 @@
-// Watches whether the first router can still reach the agent. NAT forgets a mapping, and gives the
-// agent another port with its next datagram; the router then denies its messages, and sends to the
-// old port. After some silence the agent sends an echo to itself, which keeps the mapping, and
-// which only the dataplane sees, so that long leases stay cheap. Unlike an echo to the router, it
-// also fails where source guard is off. Has no clock; one thread.
+// Checks that the first router can still reach the agent. When a NAT mapping expires, the agent
+// gets another port. The router then denies its messages and sends to the old port. After a period
+// of silence, the agent therefore sends an echo to itself through the router, and registers again
+// if the echo is lost. The echo keeps the mapping alive without work for the control plane. Unlike
+// an echo to the router, it also detects a lost mapping without source guard. Has no clock; one
+// thread.
 #pragma once
 
 #include <algorithm>
@@ -14,7 +15,7 @@ namespace sluice::agentlib {
 
 class ReturnPath {
  public:
-  // Sets the silence after which an echo is due; 0: never.
+  // Sets the period of silence after which an echo is due. A value of 0 disables echoes.
   void set_silence(std::uint64_t ns) noexcept { silence_ns_ = ns; }
   // Call this when the router has forwarded something to the agent, or has registered it.
   void heard(std::uint64_t now_ns) noexcept {
@@ -45,13 +46,14 @@ class ReturnPath {
 
  private:
   static constexpr std::uint64_t kRepairEveryNs = 200 * kNsPerMs;
-  static constexpr std::uint64_t kEchoNs = 700 * kNsPerMs;  // longer than a satellite link takes
+  // The timeout of an echo, which is longer than the round trip of a satellite link.
+  static constexpr std::uint64_t kEchoNs = 700 * kNsPerMs;
 
   std::uint64_t silence_ns_ = 0;
-  std::uint64_t heard_ns_ = 0;              // or when the open echo was sent
-  std::uint64_t register_ns_ = UINT64_MAX;  // when the agent must register again
-  std::uint64_t repaired_ns_ = 0;
-  bool awaits_echo_ = false;  // an echo has not returned yet
+  std::uint64_t heard_ns_ = 0;  // When the router was last heard, or next() last returned work.
+  std::uint64_t register_ns_ = UINT64_MAX;  // When a denial makes the agent register again.
+  std::uint64_t repaired_ns_ = 0;           // When next() last asked for a registration.
+  bool awaits_echo_ = false;
 };
 
 }  // namespace sluice::agentlib

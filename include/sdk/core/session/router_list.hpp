@@ -1,5 +1,5 @@
-// A new list of routers for a running agent. Session, driver and links each keep something for
-// every router, and take it along to the router's new number. Plain values; any thread.
+// A new list of routers for a running agent. The session, the driver and the links keep data for
+// each router, which they must move to the router's new index. Plain values; any thread.
 #pragma once
 
 #include <cstddef>
@@ -11,12 +11,14 @@
 namespace sluice::agentlib {
 
 struct RouterList {
-  // The first is the one through which the agent sends at present.
+  // The first entry is the router through which the agent currently sends.
   std::vector<RouterAddress> routers;
-  std::vector<std::size_t> before;  // the number that each had; beyond the old list: it is new
-  bool leaves_first = false;        // the agent moves on as soon as another router accepts it
-  std::size_t preferred = 0;        // the router that the user has listed first
+  // The previous index of each router. An index beyond the old list marks a new router.
+  std::vector<std::size_t> before;
+  bool leaves_first = false;  // The first entry is no longer wanted, so the agent must move.
+  std::size_t preferred = 0;  // The index of the router that the user has listed first.
 
+  // Reorders a vector that has the old indices. New routers get default values.
   template <class T>
   void renumber(std::vector<T>& by_router) const {
     std::vector<T> next(before.size());

@@ -1,6 +1,6 @@
-// Decides from the routers' answers whether an agent is denied, so that its calls must fail. A
-// refused registration alone does not show that: the lease may still hold, and another router may
-// accept the agent. Has no clock; one thread.
+// Records how each router has responded to registrations, and decides whether the agent is denied,
+// so that its calls must fail. One refusal does not show that, because the lease may still be valid
+// and another router may accept the agent. Has no clock; one thread.
 #pragma once
 
 #include <algorithm>
@@ -20,18 +20,19 @@ class RouterResponses {
   explicit RouterResponses(std::size_t routers) : routers_(routers) {}
   void renumber(const RouterList& list) { list.renumber(routers_); }
 
-  // Number of consecutive registrations at this router without an answer.
+  // Returns the number of consecutive registrations that this router has not answered.
   std::uint32_t unanswered(std::size_t router) const noexcept {
     return routers_[router].unanswered;
   }
   bool was_asked(std::size_t router) const noexcept { return routers_[router].was_asked; }
+  // Call this for each registration or heartbeat that is sent.
   void asked(std::size_t router) noexcept {
     ++routers_[router].unanswered;
     routers_[router].was_asked = true;
   }
   void answered(std::size_t router) noexcept { routers_[router].unanswered = 0; }
 
-  // These take the answers to registrations other than as standby.
+  // Call these two for the replies to normal registrations, but not to standby registrations.
   void accepted() noexcept {
     for (Router& router : routers_)
       router.refusal.reset();
@@ -75,12 +76,12 @@ class RouterResponses {
   struct Router {
     std::uint32_t unanswered = 0;
     bool was_asked = false;
-    std::optional<Refused> refusal;  // its last answer, unless that was to try again
+    std::optional<Refused> refusal;  // The last reply, if it was a refusal that is not retryable.
   };
 
   std::vector<Router> routers_;
-  bool was_accepted_ = false;
-  bool is_source_denied_ = false;  // since the last acceptance
+  bool was_accepted_ = false;      // A router has accepted the agent at least once.
+  bool is_source_denied_ = false;  // source_denied() was called after the last acceptance.
 };
 
 }  // namespace sluice::agentlib

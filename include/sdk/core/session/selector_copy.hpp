@@ -28,6 +28,7 @@ class SelectorCopy {
 
   std::size_t router() const noexcept { return router_; }
   const agent::SelectorSync& selectors() const noexcept { return sync_; }
+  // Returns whether the router has stored at least one part.
   bool has_begun() const noexcept { return has_begun_; }
   State state(std::uint64_t now_ns) const noexcept {
     if (!sync_.has_work()) return State::kComplete;
@@ -40,13 +41,14 @@ class SelectorCopy {
   }
   std::uint64_t next_ns() const noexcept { return due_ns_; }
 
-  // Call this at next_ns(). The arguments are those of Selectors::next().
+  // Returns the part to send, which is repeated until it is answered. Call this at next_ns(). The
+  // arguments are those of Selectors::next().
   const Selectors::Request& next(std::size_t room, std::uint32_t& sequence, std::uint64_t now_ns) {
     if (!part_) part_ = Selectors::request_for(sync_, room, ++sequence);
     due_ns_ = now_ns + (200 * kNsPerMs);
     return *part_;
   }
-  // Returns whether the reply answers the open part.
+  // Handles the reply to the last part. Returns false if the reply belongs to another request.
   bool take(const RegisterReply& reply, std::uint32_t sequence, std::uint64_t now_ns) {
     if (!part_ || part_->sequence != sequence) return false;
     part_.reset();
@@ -67,16 +69,17 @@ class SelectorCopy {
   }
 
  private:
+  // The copy fails after this time without progress.
   static constexpr std::uint64_t kPatienceNs = 5 * kNsPerSecond;
 
   std::size_t router_;
   agent::SelectorSync sync_;
-  std::optional<Selectors::Request> part_;  // that is not answered yet
-  std::uint64_t progress_ns_;
+  std::optional<Selectors::Request> part_;  // The part that awaits its reply.
+  std::uint64_t progress_ns_;  // When the copy began, or the router last stored a part.
   std::uint64_t due_ns_ = 0;
-  State failure_ = State::kUnavailable;  // applies if there is no further progress
+  State failure_ = State::kUnavailable;  // The result if there is no further progress.
   bool has_failed_ = false;
-  bool has_begun_ = false;  // The router has stored a part.
+  bool has_begun_ = false;
 };
 
 }  // namespace sluice::agentlib

@@ -170,7 +170,6 @@ void Selectors::change_router(const agent::SelectorSync* copy) {
 
 // ---- changes
 
-// Ends the change that the router has completely, and begins the next one.
 void Selectors::begin_changes() {
   while (!changes_.empty() && !(is_changing_ && sync_.has_work())) {
     const Status ok = is_changing_ ? Status{} : sync_.change(changes_.front().changes);

@@ -1,7 +1,7 @@
-// The selectors that the program wants, and its questions for the agents that a record concerns.
-// Each call of the program is a job. Changes are made one after the other, so that a refusal undoes
-// only its own; searches run side by side. The session signs and sends the requests. Has no sockets
-// and no clock; one thread at a time.
+// Runs two kinds of operations at the router: changes of the agent's selectors (subscriptions), and
+// searches for the agents whose selectors match a record. Changes run one at a time, so that a
+// refusal undoes only one of them; searches run concurrently. The session signs and sends the
+// requests. Has no sockets and no clock; one thread at a time.
 #pragma once
 
 #include <algorithm>
@@ -24,12 +24,13 @@ namespace sluice::agentlib {
 class Selectors {
  public:
   using OperationId = std::uint64_t;
-  // What a search with a lease finds. An old router lists its agents in agent::Affected instead.
+  // The result of a search that may be cached for the time of a lease. An older router lists its
+  // agents in agent::Affected instead.
   struct Leased {
     // Each match comes with the index of the selector for which its lowest bit stands.
     std::vector<std::pair<std::size_t, SubscriberMatch>> matches;
-    SmallFilter fields;
-    std::uint64_t lease_ns = UINT64_MAX;  // is 0 if a router grants none
+    SmallFilter fields;                   // The record fields that any subscriber's selectors use.
+    std::uint64_t lease_ns = UINT64_MAX;  // This is 0 if a router grants no lease.
     bool is_stalled = false;              // A silent router may answer again soon.
   };
   struct Found : agent::Affected {
@@ -37,23 +38,26 @@ class Selectors {
     Found(agent::Affected plain = {}) : agent::Affected(std::move(plain)) {}
     Leased leased;
   };
-  using Outcome = Result<Found>;  // of a change: empty
+  using Outcome = Result<Found>;  // A successful change has an empty value.
 
-  // A job fails at its deadline, or when the router has brought it no further for kPatienceNs. A
-  // change that fails is undone.
+  // An operation fails at its deadline, or after this time without progress.
   static constexpr std::uint64_t kPatienceNs = 10 * kNsPerSecond;
+  // These two start an operation, whose result comes from take_outcome(). A failed change is
+  // undone.
   OperationId change(agent::SelectorChanges changes, std::uint64_t deadline_ns,
                      std::uint64_t now_ns);
   OperationId search(std::vector<Id> selectors, std::uint64_t deadline_ns, std::uint64_t now_ns,
                      bool wants_lease = false);
+  // Returns the error of an operation that no router has answered in time.
   static Error timeout();
-  // All leases end when this number changes.
+  // Returns a number that changes whenever all cached search results become invalid.
   std::uint64_t recalls() const noexcept { return recalls_; }
-  // When the router last answered a search.
+  // Returns when the router last answered a search.
   std::uint64_t answered_ns() const noexcept { return answered_ns_; }
   // Removes all selectors of an agent that closes, so that publishers stop sending to it.
   void withdraw_all();
-  // Whether the router lets a stand-in subscribe on behalf of its agent.
+  // Returns whether the router lets a stand-in (a temporary agent during a move between gateways)
+  // subscribe on behalf of its agent.
   bool merges_stand_ins() const noexcept { return merges_stand_ins_; }
   // Sends no selectors any more, because another session has the agent's name.
   void abandon();
@@ -61,13 +65,14 @@ class Selectors {
   void hold_changes(bool holds) noexcept {
     if (std::exchange(holds_changes_, holds) != holds) due_ns_ = 0;
   }
+  // Sets how many bytes the agent's pass takes in each request.
   void set_pass_bytes(std::size_t bytes) noexcept { pass_bytes_ = bytes; }
-  // Returns the outcome of a job that has ended, once.
+  // Returns the outcome of an operation that has ended, once.
   std::optional<Outcome> take_outcome(OperationId id);
   bool has_outcomes() const noexcept { return !outcomes_.empty(); }
+  // Returns whether the agent has any selectors, confirmed or not.
   bool wants_any() const noexcept { return sync_.size() != 0; }
-  // Why the router does not take the selectors again that the program has long had. Returns each
-  // new reason once.
+  // Returns why the router refuses to restore selectors that were confirmed earlier, once.
   std::optional<Error> take_problem() { return std::exchange(problem_, std::nullopt); }
   // Returns how often confirmed selectors have been out of effect since the last call. A gap counts
   // when it ends, so that a program which then reloads its state misses nothing more. It counts
@@ -78,21 +83,24 @@ class Selectors {
 
   // All repetitions of a request have the same number, so that an answer to any of them counts.
   struct Request {
-    bool is_change = false;  // `fields` are for Register; otherwise for Resolve
-    std::string fields;
+    bool is_change = false;  // The message is a Register if this is set, and otherwise a Resolve.
+    std::string fields;      // Serialised protobuf fields of that message.
     std::uint32_t sequence = 0;
   };
+  // Returns the next part of the pending changes of `sync`, sized for `room` bytes.
   static Request request_for(agent::SelectorSync& sync, std::size_t room, std::uint32_t sequence);
+  // Returns the agent's selectors, with the changes that the router has not confirmed yet.
   const agent::SelectorSync& wanted() const noexcept { return sync_; }
-  // Returns the next request that is due. `room`: bytes that a registration has left; nullopt while
-  // the agent is not registered. `sequence`: the last number that the session has used.
+  // Returns the next request that is due. `room` is the free space in a registration, or nullopt
+  // while the agent is not registered. A new request increments `sequence` and uses the result.
   std::optional<Request> next(std::optional<std::size_t> room, std::uint32_t& sequence,
                               std::uint64_t now_ns);
   std::uint64_t next_ns() const noexcept { return due_ns_; }
-  // Takes each reply in which the first router accepts a registration. `latest`: as in next().
+  // Handles each reply in which the first router accepts a registration. `latest` is the sequence
+  // number of the session's latest request.
   void take(const RegisterReply& reply, std::uint32_t sequence, std::uint32_t latest,
             std::uint64_t now_ns);
-  // Returns false if the reply is not about a record.
+  // Handles a page of a search or a recall of the leases. Returns false for any other reply.
   bool take(const ResolveReply& reply, std::uint32_t sequence, std::uint64_t now_ns);
   // Call this when another router has become the first one. `copy`: the selectors that it got
   // while the previous router was still serving the agent, or null.
@@ -101,15 +109,18 @@ class Selectors {
   void note_gap() noexcept {
     if (has_confirmed_ && gap_ == Gap::kNone) gap_ = Gap::kOpen;
   }
+  // Ends all pending operations with this error.
   void fail_all(const Error& error);
 
  private:
+  // Whether confirmed selectors are out of effect, and whether `gaps_` already includes that.
   enum class Gap : std::uint8_t { kNone, kOpen, kCounted };
+  // The data that both kinds of operations have.
   struct Progress {
     OperationId id = 0;
     std::uint64_t deadline_ns = 0;
-    std::uint64_t progress_ns = 0;
-    std::optional<Error> refusal = {};  // the last one that may pass
+    std::uint64_t progress_ns = 0;      // When the operation began or last made progress.
+    std::optional<Error> refusal = {};  // The last retryable refusal.
 
     std::uint64_t end_ns() const noexcept {
       return std::min(deadline_ns, progress_ns + kPatienceNs);
@@ -128,19 +139,21 @@ class Selectors {
   };
 
   void end_overdue(std::uint64_t now_ns);
+  // Completes the change that the router has stored, and begins the next one.
   void begin_changes();
   void fail_change(const Error& error);
   std::optional<Request> next_part(std::size_t room, std::uint32_t& sequence, std::uint64_t now_ns);
   std::optional<Request> next_question(std::uint32_t& sequence, std::uint64_t now_ns);
   void take_refusal(const Error& error, std::uint64_t now_ns);
   void set_due(bool is_registered);
+  // Opens a gap while the selectors are being replaced, and closes it once the router has them all.
   void follow_gap() noexcept;
   void count_gap() noexcept;
 
   agent::SelectorSync sync_;
   std::deque<Change> changes_;
-  bool is_changing_ = false;     // sync_ has the first of them
-  std::optional<Request> part_;  // that is not answered yet
+  bool is_changing_ = false;     // The first of `changes_` has been applied to `sync_`.
+  std::optional<Request> part_;  // The part of a change that awaits its reply.
   // Replies to requests up to this one may describe the selectors before the last part.
   std::optional<std::uint32_t> stale_sequence_;
   std::vector<Search> searches_;
@@ -151,13 +164,13 @@ class Selectors {
   bool has_confirmed_ = false;  // The program relies on selectors that a router has stored.
   Gap gap_ = Gap::kNone;
   std::uint64_t gaps_ = 0;
-  bool may_be_cached_ = false;  // by publishers
+  bool may_be_cached_ = false;  // Publishers may have cached this agent as a subscriber.
   bool merges_stand_ins_ = false;
   OperationId last_id_ = 0;
-  std::vector<std::uint64_t> to_release_;  // numbers of recalls
+  std::vector<std::uint64_t> to_release_;  // The recalls that the agent must still confirm.
   std::uint64_t recalls_ = 0;
   std::uint64_t answered_ns_ = 0;
-  std::size_t pass_bytes_ = 0;  // in each request
+  std::size_t pass_bytes_ = 0;
   std::uint64_t due_ns_ = UINT64_MAX;
 };
 

@@ -1,6 +1,6 @@
-// Decides whether a lease is renewed with a short heartbeat or with a signed registration, and
-// keeps the tickets of the routers (sluice/wire/heartbeat.hpp). RouterSelection decides when. Has
-// no clock; one thread.
+// Decides whether a lease is renewed with a short heartbeat or with a signed registration. A
+// heartbeat needs a ticket from an earlier registration (sluice/wire/heartbeat.hpp), which this
+// class keeps for each router. RouterSelection decides when to renew. Has no clock; one thread.
 #pragma once
 
 #include <algorithm>
@@ -19,18 +19,18 @@ class Tickets {
  public:
   Tickets(std::size_t routers, RouterSelection& selection)
       : routers_(routers), selection_(selection) {}
-  // Call this when the RouterSelection begins anew.
+  // Discards all tickets. Call this when the list of routers changes.
   void reset(std::size_t routers) { routers_.assign(routers, {}); }
 
-  // Returns the ticket if a short heartbeat will do for this request, which is then sent with this
-  // sequence number.
+  // Records that a renewal is sent with this sequence number. Returns the ticket if a heartbeat is
+  // sufficient, or nullopt if the caller must send a signed registration.
   std::optional<Ticket> send(const RouterSelection::Request& due, std::uint32_t sequence,
                              std::uint64_t now_ns) noexcept {
     Router& router = routers_[due.router];
     const std::uint32_t tries = router.open++;
     if (tries == 0) router.first_open = sequence;
     router.last_open = sequence;
-    // The two forms take turns while nothing answers: the dataplane may have been replaced by an
+    // The two forms alternate while nothing answers: the dataplane may have been replaced by an
     // older one, or the control plane may be away.
     const bool is_signed = now_ns >= router.register_ns ? tries % 2 == 0 : tries % 3 == 2;
     if (!is_signed && is_valid(due.router, now_ns) && router.standby == due.standby)
@@ -42,6 +42,7 @@ class Tickets {
     return std::nullopt;
   }
 
+  // The ticket in a reply, its lifetime, and whether it is for a standby registration.
   struct Granted {
     std::optional<Ticket> ticket;
     std::uint64_t ticket_ns = 0;
@@ -67,13 +68,14 @@ class Tickets {
     router.is_ending = false;
   }
 
-  // Returns whether the sequence number is of a request that is still open, and closes all.
+  // Returns whether the sequence number belongs to an unanswered request. If it does, all requests
+  // to this router count as answered.
   bool answered(std::size_t index, std::uint32_t sequence) noexcept {
     Router& router = routers_[index];
     return is_since(sequence, router.first_open) && is_since(router.last_open, sequence) &&
            std::exchange(router.open, 0) != 0;
   }
-  // Whether there is a ticket for the agent as it is now.
+  // Returns whether there is a ticket that has not expired, and covers the agent's latest changes.
   bool is_valid(std::size_t index, std::uint64_t now_ns) const noexcept {
     const Router& router = routers_[index];
     return router.ticket && router.changes == selection_.changes() && now_ns < router.until_ns;
@@ -84,17 +86,18 @@ class Tickets {
     return routers_[index].superseded_by.has_value();
   }
   bool is_standby(std::size_t index) const noexcept { return routers_[index].standby; }
-  // Returns whether there was a ticket.
+  // Discards the router's ticket, and returns whether there was one.
   bool forget(std::size_t index) noexcept {
     return std::exchange(routers_[index].ticket, std::nullopt).has_value();
   }
-  // The router has said that the ticket ends earlier. The time is drawn only once: the earliest of
-  // many draws would bring all agents together at the beginning.
+  // Schedules a registration at a random time within `wait_ns`, because the ticket expires early.
+  // The time is drawn only once, because the minimum of many draws would synchronise the agents.
   void ends_in(std::size_t index, std::uint64_t wait_ns, std::uint64_t now_ns) noexcept {
     Router& router = routers_[index];
     if (std::exchange(router.is_ending, true)) return;
     router.register_ns = std::min(router.register_ns, now_ns + selection_.between(wait_ns, 0, 90));
   }
+  // Makes the first renewal from `time_ns` on a signed registration.
   void register_at(std::size_t index, std::uint64_t time_ns) noexcept {
     routers_[index].register_ns = time_ns;
   }
@@ -103,14 +106,14 @@ class Tickets {
   struct Router {
     std::optional<Ticket> ticket;
     bool standby = false;
-    bool is_ending = false;
-    std::uint64_t until_ns = 0;
-    std::uint64_t register_ns = 0;  // the first renewal from then on is signed
-    std::uint64_t changes = 0;  // RouterSelection::changes() that the router knew when it gave it
-    std::uint64_t asked_changes = UINT64_MAX;  // those of the last registration
-    std::uint32_t asked_sequence = 0;          // first registration with asked_changes
-    std::uint32_t open = 0;                    // requests since the last answer
-    std::uint32_t first_open = 0;              // their sequence numbers
+    bool is_ending = false;         // ends_in() was called for this ticket.
+    std::uint64_t until_ns = 0;     // When the ticket expires.
+    std::uint64_t register_ns = 0;  // The first renewal from this time on is signed.
+    std::uint64_t changes = 0;      // The RouterSelection::changes() that the ticket covers.
+    std::uint64_t asked_changes = UINT64_MAX;  // The same for the last registration sent.
+    std::uint32_t asked_sequence = 0;          // The first registration with `asked_changes`.
+    std::uint32_t open = 0;                    // The number of requests since the last answer.
+    std::uint32_t first_open = 0;              // The range of their sequence numbers.
     std::uint32_t last_open = 0;
     // The sequence number of a later registration at another router, other than as standby.
     std::optional<std::uint32_t> superseded_by;
