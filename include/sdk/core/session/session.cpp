@@ -16,27 +16,10 @@ constexpr std::uint64_t kAgainNs = 200 * kNsPerMs;         // until a question i
 constexpr std::uint64_t kWantedNs = 5 * kNsPerSecond;      // after its last use it is given up
 constexpr std::uint64_t kRefusedNs = kNsPerSecond;         // a refusal is remembered
 
-constexpr std::uint64_t kBadToken = std::to_underlying(agent::Refusal::kBadToken);
-constexpr std::uint64_t kBadTime = std::to_underlying(agent::Refusal::kBadTime);
-// Until the next registration, if the last one had a wrong time: once the session has corrected
-// that, and while it waits for somebody to set a clock.
-constexpr std::uint64_t kCorrectedNs = 10 * kNsPerMs;
-constexpr std::uint64_t kWrongClockNs = 2 * kNsPerSecond;
-
-// Limits of the wait that a busy router may ask for.
-constexpr std::uint64_t kLeastBusyNs = 50 * kNsPerMs;
-constexpr std::uint64_t kMostBusyNs = 120 * kNsPerSecond;
-
-constexpr std::uint64_t kMappingNs = 25 * kNsPerSecond;  // Linux forgets one after 30 s or more
-// Silence before an echo: behind NAT, and with selectors that must move if the router has died.
-constexpr std::uint64_t kTranslatedSilenceNs = 5 * kNsPerSecond;
-constexpr std::uint64_t kSelectorsSilenceNs = kNsPerSecond;
-
 }  // namespace
 
 Session::Session(Identity identity, std::size_t datagram_bytes)
     : identity_(std::move(identity)),
-      failover_(identity_.routers.size()),
       datagram_bytes_(datagram_bytes),
       sequence_(load<std::uint32_t>(random_bytes<4>().data())),
       incarnation_(load<std::uint64_t>(random_bytes<8>().data()) | 1) {
@@ -46,18 +29,10 @@ Session::Session(Identity identity, std::size_t datagram_bytes)
 
 void Session::set_routers(const RouterList& list, std::uint64_t now_ns) {
   identity_.routers = list.routers;
-  preferred_router_ = list.preferred;
-  standing_.renumber(list);
-  failover_ = agent::Failover(list.routers.size());
-  spread();
+  responses_.renumber(list);
+  selection_.set_routers(list, seed(), is_registered(), now_ns);
   tickets_.reset(list.routers.size());
   if (long_list_) encode_capabilities();  // The uploads refer to the old numbers.
-  move_.reset();
-  switching_to_.reset();
-  if (!list.leaves_first) return;
-  failover_.try_next_target(now_ns);
-  if (is_registered_ && standing_.unanswered(0) <= 1) prepare_move(now_ns, now_ns);
-  if (move_) move_->is_forced = true;
 }
 
 Status Session::offer_pass(agent::Pass pass, std::uint64_t now_ns) {
@@ -78,7 +53,7 @@ void Session::note_credential(std::uint64_t now_ns) {
 
 std::optional<Session::Request> Session::next(const Time& now) {
   if (now.steady_ns >= credential_.next_ns() &&
-      credential_.look(now.steady_ns, now.epoch_ns / kNsPerSecond)) {
+      credential_.poll(now.steady_ns, now.epoch_ns / kNsPerSecond)) {
     note_credential(now.steady_ns);
   }
   const ReturnPath::Due check = return_path_.next(now.steady_ns);
@@ -86,13 +61,13 @@ std::optional<Session::Request> Session::next(const Time& now) {
     Envelope e = envelope_of(MessageType::kEcho, 0);
     e.flags = message_flag::kNotify;
     e.timestamp_ns.set(now.epoch_ns);
-    return Request{failover_.first(), {reinterpret_cast<const char*>(&e), sizeof e}, true};
+    return Request{selection_.first(), {reinterpret_cast<const char*>(&e), sizeof e}, true};
   }
   if (check == ReturnPath::Due::kRegistration || now.steady_ns >= renew_ns_) {
     renew_ns_ = UINT64_MAX;
-    failover_.renew(now.steady_ns);
+    selection_.renew(now.steady_ns);
   }
-  advance_move(now.steady_ns);
+  selection_.advance(sequence_, now.steady_ns);
   if (auto request = next_list_part(now)) return request;
   if (auto request = next_registration(now)) return request;
   if (auto request = next_for_copy(now)) return request;
@@ -102,9 +77,9 @@ std::optional<Session::Request> Session::next(const Time& now) {
 }
 
 std::optional<Session::Request> Session::next_registration(const Time& now) {
-  const auto due = registers_ ? failover_.next(now.steady_ns) : std::nullopt;
+  const auto due = registers_ ? selection_.next_registration(now.steady_ns) : std::nullopt;
   if (!due) return std::nullopt;
-  standing_.asked(due->router);
+  responses_.asked(due->router);
   if (const auto ticket = tickets_.send(*due, ++sequence_, now.steady_ns)) {
     const Envelope e = make_heartbeat(identity_.id, identity_.tenant, *ticket, sequence_,
                                       due->standby ? std::uint16_t{0} : selectors_digest_);
@@ -116,6 +91,16 @@ std::optional<Session::Request> Session::next_registration(const Time& now) {
     asked_sequence_ = sequence_;
   }
   return Request{due->router, std::move(bytes)};
+}
+
+std::optional<Session::Request> Session::next_for_copy(const Time& now) {
+  SelectorCopy* copy = selection_.due_copy(now.steady_ns);
+  if (copy == nullptr) return std::nullopt;
+  const std::string body = registration(copy->router(), true);
+  const Selectors::Request& part = copy->next(room_beside(body), sequence_, now.steady_ns);
+  responses_.asked(copy->router());
+  return Request{copy->router(),
+                 signed_request(MessageType::kRegister, body + part.fields, part.sequence, now)};
 }
 
 std::size_t Session::room_beside(const std::string& registration) const noexcept {
@@ -132,18 +117,18 @@ std::optional<Session::Request> Session::next_for_trust(const Time& now) {
   ProtobufReader fields(std::string_view(bytes).substr(kEnvelopeBytes));
   while (const auto field = fields.next())
     if (field->number == kMac) trust_.asked(*tenant, sequence_, std::string(field->bytes), *pass);
-  return Request{failover_.first(), std::move(bytes)};
+  return Request{selection_.first(), std::move(bytes)};
 }
 
 // Changes of selectors travel with registrations: protobuf reads two messages in a row as one.
 std::optional<Session::Request> Session::next_for_selectors(const Time& now) {
   if (const Error* error = denial()) selectors_.fail_all(*error);
-  selectors_.hold_changes(move_ && move_->holds_changes);
+  selectors_.hold_changes(selection_.holds_changes());
   if (now.steady_ns < selectors_.next_ns()) return std::nullopt;
-  const std::size_t router = failover_.first();
+  const std::size_t router = selection_.first();
   const std::string body = registration(router, false);
   const std::size_t room = room_beside(body);
-  const bool may_ask = !registers_ || (is_registered_ && target() == router);
+  const bool may_ask = !registers_ || (is_registered() && target() == router);
   const auto due =
       selectors_.next(may_ask ? std::optional(room) : std::nullopt, sequence_, now.steady_ns);
   if (!due) return std::nullopt;
@@ -166,16 +151,14 @@ std::optional<Session::Request> Session::next_question(const Time& now) {
   // All repetitions have the same number, so that an answer to any of them is accepted.
   if (std::exchange(due->is_answered, false)) due->sequence = ++sequence_;
   const std::string body = ProtobufWriter().bytes(3, due->expression).take();
-  return Request{failover_.first(),
+  return Request{selection_.first(),
                  signed_request(MessageType::kResolve, body, due->sequence, now)};
 }
 
 std::uint64_t Session::next_ns() const noexcept {
   if (long_list_ && long_list_->has_parts()) return 0;
-  const std::uint64_t registration_ns =
-      std::min(move_ ? move_->next_ns() : UINT64_MAX, failover_.next_ns());
-  std::uint64_t next = std::min({registers_ ? registration_ns : UINT64_MAX, return_path_.next_ns(),
-                                 selectors_.next_ns(), renew_ns_});
+  std::uint64_t next = std::min({registers_ ? selection_.next_ns() : UINT64_MAX,
+                                 return_path_.next_ns(), selectors_.next_ns(), renew_ns_});
   for (const Address& address : addresses_)
     next = std::min(next, address.due_ns);
   return std::min({next, credential_.next_ns(), trust_.next_ns()});
@@ -201,7 +184,7 @@ std::size_t Session::signed_bytes() const noexcept {
 void Session::note_change(std::uint64_t now_ns) {
   selectors_.set_pass_bytes(credential_.pass_bytes());
   ++changes_;
-  failover_.renew(now_ns);
+  selection_.renew(now_ns);
 }
 
 std::string Session::signed_request(MessageType type, const std::string& body,
@@ -224,9 +207,7 @@ std::string Session::registration(std::size_t router, bool standby) const {
   body.bytes(4, {reinterpret_cast<const char*>(address.data()), address.size()});
   std::string text = body.number(5, standby).take();
   if (long_list_) text.insert(0, long_list_->reference());
-  const bool is_arriving = !standby && (is_arriving_ || router != failover_.first());
-  const bool is_moving =
-      is_moving_ || (move_ && move_->is_announced && router == failover_.first());
+  const auto [is_moving, is_arriving] = selection_.announcement(router, standby);
   // Capabilities that filled the datagram in an earlier release must still fit.
   for (const std::string& more :
        {ProtobufWriter().number(7, seals()).take(),
@@ -240,208 +221,10 @@ std::string Session::registration(std::size_t router, bool standby) const {
 std::vector<Session::Request> Session::unregister(const Time& now) {
   std::vector<Request> requests;
   for (std::size_t router = 0; router < identity_.routers.size(); ++router) {
-    if (!standing_.was_asked(router)) continue;
+    if (!responses_.was_asked(router)) continue;
     requests.push_back({router, signed_request(MessageType::kUnregister, {}, ++sequence_, now)});
   }
   return requests;
-}
-
-void Session::input(std::size_t router, const Envelope& envelope, std::string_view payload,
-                    std::uint64_t now_ns, const std::optional<Endpoint>& source) {
-  const auto type = static_cast<MessageType>(envelope.type);
-  const std::uint32_t sequence = envelope.sequence.get();
-  if (type == MessageType::kEcho) {
-    heard(router, now_ns);
-  } else if (type == MessageType::kNotice && payload.size() >= kNoticePayloadBytes) {
-    take_notice(router, envelope, load<Envelope>(payload.data()), now_ns);
-  } else if (type == MessageType::kHeartbeatReply) {
-    take_heartbeat_reply(router, envelope, now_ns);
-  } else if (type == MessageType::kRegisterReply) {
-    auto reply = read_register_reply(payload);
-    if (!reply || take_list_reply(router, *reply, now_ns)) return;
-    if (corrects_clock(envelope, *reply)) {
-      renew_ns_ = std::min(renew_ns_, now_ns + kCorrectedNs);
-      return;
-    }
-    const auto [early, late] = std::minmax({envelope.timestamp_ns.get(), clock_.last_ns()});
-    has_other_time_ = late - early > agent::kTimestampWindowNs;
-    const IpAddress& sent_to = identity_.routers[router].address;
-    const bool is_translated = source && (reply->seen_from.value_or(*source) != *source ||
-                                          reply->seen_to.value_or(sent_to) != sent_to);
-    take_registration(router, sequence, *reply, is_translated, now_ns);
-  } else if (type == MessageType::kResolveReply) {
-    const auto reply = read_resolve_reply(payload);
-    if (!reply || corrects_clock(envelope, *reply)) return;  // the question is repeated
-    if (trust_.take(*reply, sequence, now_ns)) return;
-    if (!selectors_.take(*reply, sequence, now_ns)) take_address(sequence, *reply, now_ns);
-  }
-}
-
-// Whether the reply refuses only a time that the next request will not have.
-bool Session::corrects_clock(const Envelope& envelope, const RouterReply& reply) {
-  return reply.status == kBadTime && clock_.refused(envelope.timestamp_ns.get(), reply.accepted_ns);
-}
-
-void Session::take_notice(std::size_t router, const Envelope& notice, const Envelope& about,
-                          std::uint64_t now_ns) {
-  lost_address(about.destination, now_ns);
-  if (notice.reason != std::to_underlying(NoticeReason::kSourceDenied) ||
-      about.source != identity_.id) {
-    return;
-  }
-  if (router == failover_.first()) standing_.source_denied();
-  // While the router refuses the agent or is being replaced, Failover decides when to ask.
-  if (is_registered_ && router == failover_.target()) {
-    is_denied_ = true;
-    return_path_.denied(now_ns);
-  }
-}
-
-// Takes the first router's refusal of the latest registration. Returns true if the next one
-// differs: it has another token or pass, or lacks the capabilities on trial.
-bool Session::tries_otherwise(const RegisterReply& reply, std::uint64_t now_ns) {
-  const bool may_be_credential =
-      reply.status == kBadToken || reply.status == std::to_underlying(agent::Refusal::kLimit);
-  if (may_be_credential && credential_.refused(reply.error())) {
-    note_credential(now_ns);
-    return true;
-  }
-  if (!trial_ || is_trial_decided()) return false;
-  trial_->refusal = reply.error();
-  withdraw_all(trial_->capabilities, now_ns);
-  return true;
-}
-
-void Session::take_refusal(std::size_t router, const RegisterReply& reply, std::uint64_t now_ns) {
-  const bool is_too_old =
-      reply.status == kBadToken && credential_.has_pass() && !reply.knows_passes;
-  const Error error = is_too_old ? agent::passes_unknown() : reply.error();
-  // To a router with a wrong clock, a good pass has ended or is from the future.
-  standing_.refused(router, has_other_time_ ? kBadTime : reply.status, error);
-  error_ = error;
-  is_outdated_ = reply.status == kBadTime && !has_other_time_;
-  ++refusals_;
-  is_registered_ = false;
-  tickets_.forget(failover_.first());
-  return_path_.set_silence(0);
-  if (reply.status == kBadTime) renew_ns_ = std::min(renew_ns_, now_ns + kWrongClockNs);
-}
-
-void Session::take_registration(std::size_t router, std::uint32_t sequence,
-                                const RegisterReply& reply, bool is_translated,
-                                std::uint64_t now_ns) {
-  standing_.answered(router);
-  if (move_ && move_->copy.take(reply, sequence, now_ns)) return;
-  // Only heartbeats keep the mapping to a standby router.
-  const bool keeps_mapping = is_translated && identity_.routers.size() > 1;
-  // Only a full registration tells whether the agent may return to its preferred router.
-  const bool delays_return = reply.standby && router == preferred_router_ &&
-                             (reply.leaving || (reply.alone && !failover_.is_first_leaving()));
-  const agent::Failover::Answer answer{
-      .accepted = reply.is_ok(),
-      .standby = reply.standby,
-      .leaving = reply.leaving || delays_return,
-      .heartbeat_ns =
-          std::min(reply.heartbeat_s * kNsPerSecond, keeps_mapping ? kMappingNs : UINT64_MAX)};
-  const bool is_about_standby = answer.standby || router != failover_.target();
-  const bool is_about_latest = static_cast<std::int32_t>(sequence - asked_sequence_) >= 0;
-  // Only the reply to a registration brings the state of the selectors, if it was missing.
-  const bool lacks_selectors = !reply.standby && selectors_.wants_any() && !reply.selectors;
-  tickets_.registered(
-      router, sequence,
-      {.ticket = reply.is_ok() && !lacks_selectors && !delays_return ? reply.ticket : std::nullopt,
-       .ticket_ns = reply.ticket_s * kNsPerSecond,
-       .standby = reply.standby},
-      now_ns);
-  const bool is_current = is_about_latest && asked_changes_ == changes_;
-  if (answer.accepted) {
-    if (!is_about_standby) {
-      is_pinned_ = reply.pinned;
-      const bool was_cut_off = std::exchange(is_cut_off_, reply.leaving && reply.alone);
-      if (is_cut_off_ && !was_cut_off) selectors_.note_gap();
-    }
-    const bool may_return = reply.failback && !is_pinned_ && !is_leaving_ && !move_;
-    failover_.prefer(may_return ? std::optional(preferred_router_) : std::nullopt);
-    if (is_current && !is_about_standby) credential_.accepted(reply.previous_key, now_ns);
-  } else if (!is_current) {
-    return;  // the router may accept the changed registration
-  } else if (is_about_standby ? !is_trial_decided() || credential_.is_on_trial()
-                              : tries_otherwise(reply, now_ns)) {
-    return;  // only the first router decides about what is on trial
-  }
-  const std::size_t first_before = failover_.first();
-  note_answer(router, answer, now_ns);
-  if (is_about_standby) return;
-  if (asked_changes_ != changes_) failover_.renew(now_ns);  // the router does not know the last one
-  // If the next router is draining too, the first one still serves the agent.
-  const bool is_unavailable = reply.status == std::to_underlying(agent::Refusal::kUnavailable);
-  if (is_unavailable && reply.leaving && is_registered_ && router != first_before) return;
-  if (!answer.accepted) return take_refusal(router, reply, now_ns);
-  standing_.accepted();
-  error_.reset();
-  is_registered_ = true;
-  is_arriving_ = false;
-  trust_.registered(sealing_pass(), reply.seal, reply.ticket.has_value(), now_ns);
-  report_terms_ = {reply.report_ticket, reply.router, reply.report_s, report_terms_.replies + 1,
-                   reply.error_texts};
-  is_translated_ = is_translated;
-  invites_return_ = reply.failback && !reply.alone;
-  cluster_round_trip_ns_ = reply.cluster_round_trip_ms * kNsPerMs;
-  heartbeat_ns_ = answer.heartbeat_ns;
-  selectors_digest_ = reply.selectors
-                          ? selectors_digest(reply.selectors->count, reply.selectors->sum)
-                          : std::uint16_t{0};
-  if (is_about_latest) confirmed_ = asked_changes_;
-  is_repaired_ = std::exchange(is_denied_, false) || is_repaired_;
-  follow_first_router(reply, sequence, failover_.first() != first_before, now_ns);
-  return_path_.heard(now_ns);
-  const bool watches = selectors_.wants_any() && identity_.routers.size() > 1;
-  return_path_.set_silence(watches         ? kSelectorsSilenceNs
-                           : is_translated ? kTranslatedSilenceNs
-                                           : 0);
-}
-
-void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
-                                   std::uint64_t now_ns) {
-  const HeartbeatReply reply = read_heartbeat_reply(envelope);
-  const std::uint32_t sequence = envelope.sequence.get();
-  const std::uint64_t wait_ns = reply.wait_ms * kNsPerMs;
-  if (reply.state == HeartbeatState::kNoControlPlane && identity_.routers.size() > 1) {
-    standing_.answered(router);  // the path works; for Failover it is no answer
-    return;
-  }
-  const bool is_open = tickets_.answered(router, sequence);
-  if (reply.state == HeartbeatState::kRegister && (is_open || sequence == 0)) {
-    if (tickets_.forget(router)) failover_.come_back(router, 0, now_ns);
-    return;
-  }
-  if (!is_open) return;
-  standing_.answered(router);
-  if (reply.state == HeartbeatState::kBusy) return take_busy(router, wait_ns, now_ns);
-  if (!tickets_.is_valid(router, now_ns)) return;  // a registration is on its way
-  if (wait_ns != 0) tickets_.ends_in(router, wait_ns, now_ns);
-  note_answer(router,
-              {.accepted = true,
-               .standby = tickets_.is_standby(router),
-               .leaving = reply.leaving,
-               .heartbeat_ns = heartbeat_ns_},
-              now_ns);
-  if (reply.state == HeartbeatState::kRenewed) heard(router, now_ns);
-}
-
-// Short heartbeats keep the lease while the registration waits, if there is a ticket.
-void Session::take_busy(std::size_t router, std::uint64_t wait_ns, std::uint64_t now_ns) {
-  wait_ns = failover_.between(std::clamp(wait_ns, kLeastBusyNs, kMostBusyNs), 100, 110);
-  tickets_.register_at(router, now_ns + wait_ns);
-  const bool is_standby = router != failover_.target();
-  const bool beats = tickets_.is_valid(router, now_ns) && tickets_.is_standby(router) == is_standby;
-  if (!is_registered_ && !is_standby) {
-    error_ = Error(ErrorCode::kUnavailable,
-                   "the router is overloaded with registrations; this agent will retry in " +
-                       std::to_string(wait_ns / kNsPerMs) + " ms",
-                   ErrorSource::kRemote, true);
-  }
-  failover_.come_back(router, beats ? 0 : wait_ns, now_ns);
 }
 
 std::optional<Result<Id>> Session::address_of(const std::string& expression, std::uint64_t now_ns) {
