@@ -12,6 +12,7 @@
 #include "sluice/base/protobuf.hpp"
 #include "sluice/wire/heartbeat.hpp"
 #include "sluice/wire/terms.hpp"
+#include "tests/support/datagram_digest.hpp"
 
 namespace sluice::agentlib::fleet {
 namespace {
@@ -114,6 +115,7 @@ bool Routers::is_over_rate() {
 }
 
 void Routers::take(std::size_t router, Address from, const std::string& datagram) {
+  DatagramDigest::add(datagram, agenda_.now_ns());
   const auto message = parse(std::as_bytes(std::span(datagram)));
   if (!is_up(router) || !message) return;
   const Arrival in{router, from, *message};

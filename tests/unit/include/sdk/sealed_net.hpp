@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "sdk/core/driver/driver.hpp"
+#include "tests/support/datagram_digest.hpp"
 #include "tests/support/vouching.hpp"
 
 namespace sluice::agentlib::sealed {
@@ -174,6 +175,7 @@ class Net {
   }
 
   void route(std::string& datagram) {
+    DatagramDigest::add(datagram, now_ns);
     Envelope e = load<Envelope>(datagram.data());
     const auto type = static_cast<MessageType>(e.type);
     if (type == MessageType::kData) return on_path(datagram) ? inject(datagram) : void();

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "sdk/core/engine/engine.hpp"
+#include "tests/support/datagram_digest.hpp"
 
 namespace sluice::agentlib {
 
@@ -175,6 +176,7 @@ class World {
 
   void route(std::string bytes, std::size_t from) {
     ++datagrams_;
+    DatagramDigest::add(bytes, now_ns);
     if (watch) watch(bytes);
     if (now_ns < cut_until_ns_) return;
     const auto e = load<Envelope>(bytes.data());
