@@ -6,7 +6,7 @@
 #include <span>
 #include <string>
 
-#include "sdk/core/engine/compression.hpp"
+#include "sdk/core/engine/common/compression.hpp"
 #include "sdk/core/engine/engine.hpp"
 #include "tests/fuzz/fuzz.hpp"
 

@@ -11,7 +11,7 @@
 #include <span>
 #include <string_view>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 
 namespace sluice::agentlib {
 

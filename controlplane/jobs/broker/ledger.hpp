@@ -12,7 +12,7 @@
 #include "controlplane/jobs/broker/database_queue.hpp"
 #include "controlplane/jobs/broker/usage.hpp"
 #include "controlplane/jobs/store/vault.hpp"
-#include "sdk/core/engine/failure.hpp"
+#include "sdk/core/engine/common/failure.hpp"
 
 namespace sluice::jobs {
 

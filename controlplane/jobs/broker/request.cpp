@@ -7,7 +7,7 @@
 #include <charconv>
 #include <cmath>
 #include <span>
-#include "sdk/core/engine/call.hpp"
+#include "sdk/core/engine/caller/call.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::jobs {

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include "config/jobs.hpp"
 #include "controlplane/jobs/store/tables.hpp"
-#include "sdk/core/engine/access.hpp"
+#include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::jobs {

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <string>
 #include "controlplane/jobs/store/records.hpp"
-#include "sdk/core/engine/message.hpp"
+#include "sdk/core/engine/common/message.hpp"
 
 namespace sluice::jobs {
 

@@ -98,7 +98,8 @@ struct Ask {
   bool is_reported = true;
   // The route will try another destination if this one is missing, so that is not a failure.
   bool may_move = false;
-  // Routes a tool call for "@mcp/NAME" through this capability; see sdk/core/engine/tool_call.hpp.
+  // Routes a tool call for "@mcp/NAME" through this capability; see
+  // sdk/core/engine/common/tool_call.hpp.
   std::string_view function = {};
 };
 

@@ -5,7 +5,7 @@
 
 #include "dataplane/gateway/agents/agent.hpp"
 #include "dataplane/gateway/agents/pubsub_calls.hpp"
-#include "sdk/core/engine/tool_call.hpp"
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"

@@ -1,6 +1,6 @@
 // The engine's options for a call.
 #include "dataplane/gateway/agents/agent.hpp"
-#include "sdk/core/engine/tool_call.hpp"
+#include "sdk/core/engine/common/tool_call.hpp"
 
 namespace sluice::gateway {
 

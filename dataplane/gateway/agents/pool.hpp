@@ -25,7 +25,7 @@
 #include "dataplane/gateway/common/refusals.hpp"
 #include "dataplane/gateway/common/rights.hpp"
 #include "dataplane/gateway/sign_in/token.hpp"
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 #include "sluice/agent/local_port.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/rate_limit.hpp"

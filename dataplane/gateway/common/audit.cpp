@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "dataplane/gateway/common/json.hpp"
-#include "sdk/core/engine/call_counts.hpp"
+#include "sdk/core/engine/common/call_counts.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/text.hpp"
 

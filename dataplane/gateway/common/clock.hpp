@@ -6,7 +6,7 @@
 #include <functional>
 #include <utility>
 
-#include "sdk/core/engine/timers.hpp"
+#include "sdk/core/engine/common/timers.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::gateway {

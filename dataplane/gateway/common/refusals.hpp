@@ -11,7 +11,7 @@
 #include <string_view>
 #include <utility>
 
-#include "sdk/core/engine/failure.hpp"
+#include "sdk/core/engine/common/failure.hpp"
 #include "sluice/agent.h"
 
 namespace sluice::gateway {

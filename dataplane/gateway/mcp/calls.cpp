@@ -8,7 +8,7 @@
 #include "dataplane/gateway/mcp/replica_survey.hpp"
 #include "dataplane/gateway/mcp/tool_replies.hpp"
 #include "dataplane/gateway/mcp/tool_routes.hpp"
-#include "sdk/core/engine/tool_call.hpp"
+#include "sdk/core/engine/common/tool_call.hpp"
 
 namespace sluice::gateway::mcp {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "sdk/core/engine/tool_call.hpp"
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sluice/base/random.hpp"
 
 namespace sluice::gateway::mcp {

@@ -21,7 +21,7 @@
 #include "dataplane/gateway/websocket/handover.hpp"
 #include "dataplane/gateway/websocket/offer_set.hpp"
 #include "dataplane/gateway/websocket/pacer.hpp"
-#include "sdk/core/engine/message.hpp"
+#include "sdk/core/engine/common/message.hpp"
 
 namespace sluice::gateway {
 

@@ -15,7 +15,7 @@
 
 #include "dataplane/gateway/agents/authentication.hpp"
 #include "dataplane/gateway/common/json.hpp"
-#include "sdk/core/engine/access.hpp"
+#include "sdk/core/engine/server/access.hpp"
 
 namespace sluice::gateway {
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <vector>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 #include "tests/simulation/agents/agenda.hpp"
 #include "tests/support/vouching.hpp"
 

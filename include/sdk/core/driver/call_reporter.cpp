@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "sdk/core/driver/report_writer.hpp"
-#include "sdk/core/engine/path_size.hpp"
+#include "sdk/core/engine/transport/path_size.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/protobuf.hpp"
 

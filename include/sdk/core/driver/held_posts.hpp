@@ -7,7 +7,7 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 
 namespace sluice::agentlib {
 

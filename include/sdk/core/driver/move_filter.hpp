@@ -7,7 +7,7 @@
 #include <map>
 #include <tuple>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::agentlib {

@@ -7,7 +7,7 @@
 #include <optional>
 #include <span>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/wire/inet.hpp"
 

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <utility>
 
-#include "sdk/core/engine/failure.hpp"
+#include "sdk/core/engine/common/failure.hpp"
 #include "sdk/core/session/identity.hpp"
 #include "sluice/base/protobuf.hpp"
 #include "sluice/base/utf8.hpp"

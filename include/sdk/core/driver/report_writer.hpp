@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "sdk/core/engine/call_counts.hpp"
+#include "sdk/core/engine/common/call_counts.hpp"
 #include "sluice/agent/report_fields.hpp"
 
 namespace sluice::agentlib {

@@ -7,7 +7,7 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "sdk/core/engine/timers.hpp"
+#include "sdk/core/engine/common/timers.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::agentlib {

@@ -18,7 +18,7 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 #include "sdk/core/seal/cipher.hpp"
 #include "sdk/core/session/followed_file.hpp"
 #include "sluice/base/result.hpp"

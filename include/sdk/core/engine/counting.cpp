@@ -3,8 +3,8 @@
 #include <memory>
 #include <string>
 
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sdk/core/engine/engine.hpp"
-#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::agentlib {
 namespace {

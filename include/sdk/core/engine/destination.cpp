@@ -1,5 +1,5 @@
 // Reads the destination of a call as users write it.
-#include "sdk/core/engine/call.hpp"
+#include "sdk/core/engine/caller/call.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/names.hpp"
 

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sdk/core/engine/engine.hpp"
-#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::agentlib {
 namespace {

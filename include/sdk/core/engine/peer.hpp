@@ -9,14 +9,14 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/access.hpp"
-#include "sdk/core/engine/fifo.hpp"
-#include "sdk/core/engine/intake.hpp"
-#include "sdk/core/engine/message.hpp"
-#include "sdk/core/engine/ranges.hpp"
-#include "sdk/core/engine/sender.hpp"
-#include "sdk/core/engine/timers.hpp"
-#include "sdk/core/engine/windows.hpp"
+#include "sdk/core/engine/common/fifo.hpp"
+#include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/timers.hpp"
+#include "sdk/core/engine/server/access.hpp"
+#include "sdk/core/engine/server/intake.hpp"
+#include "sdk/core/engine/transport/ranges.hpp"
+#include "sdk/core/engine/transport/sender.hpp"
+#include "sdk/core/engine/transport/windows.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/wire/envelope.hpp"
 #include "sluice/wire/frame.hpp"

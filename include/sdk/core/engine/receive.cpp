@@ -3,9 +3,9 @@
 #include <cstring>
 #include <utility>
 
-#include "sdk/core/engine/compression.hpp"
+#include "sdk/core/engine/common/compression.hpp"
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sdk/core/engine/engine.hpp"
-#include "sdk/core/engine/tool_call.hpp"
 
 namespace sluice::agentlib {
 namespace {

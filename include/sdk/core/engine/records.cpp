@@ -4,8 +4,8 @@
 #include <cstring>
 #include <utility>
 
+#include "sdk/core/engine/common/record_batch.hpp"
 #include "sdk/core/engine/engine.hpp"
-#include "sdk/core/engine/record_batch.hpp"
 
 namespace sluice::agentlib {
 

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sdk/core/engine/engine.hpp"
-#include "sdk/core/engine/tool_call.hpp"
 #include "sluice/wire/options.hpp"
 
 namespace sluice::agentlib {

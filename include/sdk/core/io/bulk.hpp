@@ -10,7 +10,7 @@
 #include <span>
 #include <vector>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 
 namespace sluice::agentlib {
 

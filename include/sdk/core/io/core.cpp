@@ -13,7 +13,7 @@
 #include <system_error>
 #include <utility>
 
-#include "sdk/core/engine/compression.hpp"
+#include "sdk/core/engine/common/compression.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
 

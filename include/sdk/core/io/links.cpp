@@ -12,7 +12,7 @@
 #include <cerrno>
 #include <utility>
 
-#include "sdk/core/engine/timers.hpp"
+#include "sdk/core/engine/common/timers.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::agentlib {

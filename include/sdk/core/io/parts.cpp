@@ -1,7 +1,7 @@
 // Messages in parts, for programs that wait and for those with an event loop.
 #include <utility>
 
-#include "sdk/core/engine/compression.hpp"
+#include "sdk/core/engine/common/compression.hpp"
 #include "sdk/core/io/core.hpp"
 
 namespace sluice::agentlib {

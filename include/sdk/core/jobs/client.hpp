@@ -10,7 +10,7 @@
 #include <string>
 #include <string_view>
 
-#include "sdk/core/engine/failure.hpp"
+#include "sdk/core/engine/common/failure.hpp"
 #include "sluice/agent.h"
 #include "sluice/agent/job_protocol.hpp"
 #include "sluice/base/ids.hpp"

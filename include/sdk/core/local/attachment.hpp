@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 #include "sdk/core/local/framing.hpp"
 #include "sluice/agent/local_port.hpp"
 #include "sluice/base/clock.hpp"

@@ -7,7 +7,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 #include "sluice/agent/local_port.hpp"
 #include "sluice/wire/inet.hpp"
 

@@ -4,7 +4,7 @@
 #include <span>
 #include <utility>
 
-#include "sdk/core/engine/record_batch.hpp"
+#include "sdk/core/engine/common/record_batch.hpp"
 
 namespace sluice::agentlib {
 namespace {

@@ -11,9 +11,9 @@
 #include <string>
 #include <vector>
 
-#include "sdk/core/engine/failure.hpp"
-#include "sdk/core/engine/message.hpp"
-#include "sdk/core/engine/timers.hpp"
+#include "sdk/core/engine/common/failure.hpp"
+#include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/timers.hpp"
 #include "sluice/agent/record_search.hpp"
 
 namespace sluice::agentlib {

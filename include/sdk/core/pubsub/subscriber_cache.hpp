@@ -12,7 +12,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "sdk/core/engine/fifo.hpp"
+#include "sdk/core/engine/common/fifo.hpp"
 #include "sdk/core/pubsub/outgoing_record.hpp"
 #include "sdk/core/session/selectors.hpp"
 

@@ -11,8 +11,8 @@
 #include <string>
 #include <vector>
 
-#include "sdk/core/engine/access.hpp"
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
+#include "sdk/core/engine/server/access.hpp"
 #include "sdk/core/seal/noise.hpp"
 #include "sluice/wire/options.hpp"
 

@@ -10,8 +10,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "sdk/core/engine/fifo.hpp"
-#include "sdk/core/engine/timers.hpp"
+#include "sdk/core/engine/common/fifo.hpp"
+#include "sdk/core/engine/common/timers.hpp"
 #include "sdk/core/seal/channel.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/rate_limit.hpp"

@@ -12,7 +12,7 @@
 #include <string>
 #include <string_view>
 
-#include "sdk/core/engine/access.hpp"
+#include "sdk/core/engine/server/access.hpp"
 #include "sdk/core/seal/cipher.hpp"
 #include "sdk/core/session/trust.hpp"
 #include "sluice/wire/envelope.hpp"

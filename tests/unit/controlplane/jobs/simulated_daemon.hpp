@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "controlplane/jobs/broker/broker.hpp"
-#include "sdk/core/engine/access.hpp"
+#include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::jobs::simulated {

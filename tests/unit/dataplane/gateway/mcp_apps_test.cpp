@@ -3,7 +3,7 @@
 
 #include "dataplane/gateway/mcp/entries.hpp"
 #include "dataplane/gateway/mcp/server_lists.hpp"
-#include "sdk/core/engine/tool_call.hpp"
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sluice/agent/binding.hpp"
 #include "tests/unit/dataplane/gateway/mcp_messages.hpp"
 

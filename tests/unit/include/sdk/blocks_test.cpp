@@ -1,5 +1,5 @@
 // Which freed memory is used again, and when the C library gets it back.
-#include "sdk/core/engine/blocks.hpp"
+#include "sdk/core/engine/common/blocks.hpp"
 
 #include <gtest/gtest.h>
 #include <malloc.h>

@@ -1,6 +1,6 @@
 // Compressed messages between engines: who gets them, and what happens to those that cannot be
 // expanded.
-#include "sdk/core/engine/compression.hpp"
+#include "sdk/core/engine/common/compression.hpp"
 
 #include <gtest/gtest.h>
 

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "sdk/core/engine/record_batch.hpp"
+#include "sdk/core/engine/common/record_batch.hpp"
 #include "sdk/core/pubsub/dispatcher.hpp"
 #include "tests/unit/include/sdk/world.hpp"
 

@@ -1,5 +1,5 @@
 // What the sender of the agents' library repeats and when, without a network.
-#include "sdk/core/engine/sender.hpp"
+#include "sdk/core/engine/transport/sender.hpp"
 
 #include <gtest/gtest.h>
 

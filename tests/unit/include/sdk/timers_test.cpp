@@ -1,5 +1,5 @@
 // The timers of the agents' library, beside a plain list of times.
-#include "sdk/core/engine/timers.hpp"
+#include "sdk/core/engine/common/timers.hpp"
 
 #include <gtest/gtest.h>
 

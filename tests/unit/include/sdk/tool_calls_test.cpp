@@ -1,6 +1,6 @@
 // Routed tool calls: the function provides the replica and the slot, and its MCP server gets the
 // request.
-#include "sdk/core/engine/tool_call.hpp"
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/unit/include/sdk/service_fixture.hpp"
 

@@ -13,7 +13,7 @@
 #include <thread>
 #include <vector>
 
-#include "sdk/core/engine/datagram.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
 #include "sluice/agent/udp_socket.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"

@@ -9,8 +9,8 @@
 #include <string>
 #include <vector>
 
-#include "sdk/core/engine/failure.hpp"
-#include "sdk/core/engine/offer.hpp"
+#include "sdk/core/engine/caller/offer.hpp"
+#include "sdk/core/engine/common/failure.hpp"
 #include "sdk/core/engine/peer.hpp"
 
 namespace sluice::agentlib {

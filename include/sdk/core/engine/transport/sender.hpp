@@ -14,13 +14,13 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/fifo.hpp"
-#include "sdk/core/engine/message.hpp"
-#include "sdk/core/engine/path.hpp"
-#include "sdk/core/engine/path_size.hpp"
-#include "sdk/core/engine/ranges.hpp"
-#include "sdk/core/engine/timers.hpp"
-#include "sdk/core/engine/windows.hpp"
+#include "sdk/core/engine/common/fifo.hpp"
+#include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/timers.hpp"
+#include "sdk/core/engine/transport/path.hpp"
+#include "sdk/core/engine/transport/path_size.hpp"
+#include "sdk/core/engine/transport/ranges.hpp"
+#include "sdk/core/engine/transport/windows.hpp"
 #include "sluice/wire/frame.hpp"
 
 namespace sluice::agentlib {

@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <optional>
 
-#include "sdk/core/engine/message.hpp"
+#include "sdk/core/engine/common/message.hpp"
 #include "sluice/wire/envelope.hpp"
 #include "sluice/wire/frame.hpp"
 

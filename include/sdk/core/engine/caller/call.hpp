@@ -11,10 +11,10 @@
 #include <utility>
 #include <variant>
 
-#include "sdk/core/engine/fan_out.hpp"
+#include "sdk/core/engine/caller/fan_out.hpp"
+#include "sdk/core/engine/caller/replica_selection.hpp"
+#include "sdk/core/engine/caller/runs.hpp"
 #include "sdk/core/engine/peer.hpp"
-#include "sdk/core/engine/replica_selection.hpp"
-#include "sdk/core/engine/runs.hpp"
 #include "sluice/base/result.hpp"
 
 namespace sluice::agentlib {

@@ -1,5 +1,5 @@
 // Calls to all replicas (fan_out.hpp). An encrypted post is a call whose outcome is only counted.
-#include "sdk/core/engine/fan_out.hpp"
+#include "sdk/core/engine/caller/fan_out.hpp"
 
 #include <algorithm>
 #include <memory>

@@ -14,7 +14,7 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/timers.hpp"
+#include "sdk/core/engine/common/timers.hpp"
 #include "sluice/agent.h"
 #include "sluice/agent/call_report.hpp"
 #include "sluice/base/clock.hpp"

@@ -1,4 +1,4 @@
-#include "sdk/core/engine/failure.hpp"
+#include "sdk/core/engine/common/failure.hpp"
 
 namespace sluice::agentlib {
 

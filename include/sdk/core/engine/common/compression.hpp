@@ -7,7 +7,7 @@
 #include <optional>
 #include <span>
 
-#include "sdk/core/engine/message.hpp"
+#include "sdk/core/engine/common/message.hpp"
 
 namespace sluice::agentlib {
 

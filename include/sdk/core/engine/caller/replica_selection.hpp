@@ -8,7 +8,7 @@
 #include <optional>
 #include <vector>
 
-#include "sdk/core/engine/offer.hpp"
+#include "sdk/core/engine/caller/offer.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/wire/frame.hpp"
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <utility>
 
-#include "sdk/core/engine/blocks.hpp"
+#include "sdk/core/engine/common/blocks.hpp"
 #include "sluice/agent.h"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/ids.hpp"

@@ -1,4 +1,4 @@
-#include "sdk/core/engine/admission.hpp"
+#include "sdk/core/engine/server/admission.hpp"
 
 #include <algorithm>
 #include <utility>

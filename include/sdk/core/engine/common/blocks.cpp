@@ -1,4 +1,4 @@
-#include "sdk/core/engine/blocks.hpp"
+#include "sdk/core/engine/common/blocks.hpp"
 
 #include <array>
 #include <atomic>

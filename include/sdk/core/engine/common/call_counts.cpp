@@ -1,10 +1,10 @@
-#include "sdk/core/engine/call_counts.hpp"
+#include "sdk/core/engine/common/call_counts.hpp"
 
 #include <algorithm>
 #include <bit>
 #include <functional>
 
-#include "sdk/core/engine/failure.hpp"
+#include "sdk/core/engine/common/failure.hpp"
 #include "sluice/agent/capability_list.hpp"
 
 namespace sluice::agentlib {

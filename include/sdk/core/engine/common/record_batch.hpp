@@ -8,7 +8,7 @@
 #include <cstring>
 #include <optional>
 
-#include "sdk/core/engine/message.hpp"
+#include "sdk/core/engine/common/message.hpp"
 
 namespace sluice::agentlib {
 

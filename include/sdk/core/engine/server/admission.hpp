@@ -11,10 +11,10 @@
 #include <optional>
 #include <vector>
 
-#include "sdk/core/engine/intake.hpp"
-#include "sdk/core/engine/message.hpp"
-#include "sdk/core/engine/timers.hpp"
-#include "sdk/core/engine/turns.hpp"
+#include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/timers.hpp"
+#include "sdk/core/engine/server/intake.hpp"
+#include "sdk/core/engine/server/turns.hpp"
 #include "sluice/base/ids.hpp"
 
 namespace sluice::agentlib {

@@ -7,7 +7,7 @@
 #include <span>
 #include <unordered_map>
 
-#include "sdk/core/engine/call.hpp"
+#include "sdk/core/engine/caller/call.hpp"
 #include "sluice/hash/siphash.hpp"
 
 namespace sluice::agentlib {

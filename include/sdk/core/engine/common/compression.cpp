@@ -1,4 +1,4 @@
-#include "sdk/core/engine/compression.hpp"
+#include "sdk/core/engine/common/compression.hpp"
 
 #include <zstd.h>
 

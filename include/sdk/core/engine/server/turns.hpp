@@ -13,9 +13,9 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/fifo.hpp"
-#include "sdk/core/engine/message.hpp"
-#include "sdk/core/engine/timers.hpp"
+#include "sdk/core/engine/common/fifo.hpp"
+#include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/timers.hpp"
 #include "sluice/base/ids.hpp"
 
 namespace sluice::agentlib {

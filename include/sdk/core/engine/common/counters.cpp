@@ -1,4 +1,4 @@
-#include "sdk/core/engine/counters.hpp"
+#include "sdk/core/engine/common/counters.hpp"
 
 #include <iterator>
 

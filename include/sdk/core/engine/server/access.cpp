@@ -1,10 +1,10 @@
-#include "sdk/core/engine/access.hpp"
+#include "sdk/core/engine/server/access.hpp"
 
 #include <algorithm>
 #include <charconv>
 #include <utility>
 
-#include "sdk/core/engine/tool_call.hpp"
+#include "sdk/core/engine/common/tool_call.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/wire/frame.hpp"

@@ -1,4 +1,4 @@
-#include "sdk/core/engine/sender.hpp"
+#include "sdk/core/engine/transport/sender.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "sdk/core/engine/intake.hpp"
+#include "sdk/core/engine/server/intake.hpp"
 
 #include <algorithm>
 #include <cmath>

@@ -10,7 +10,7 @@
 #include <optional>
 #include <unordered_map>
 
-#include "sdk/core/engine/fifo.hpp"
+#include "sdk/core/engine/common/fifo.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/ids.hpp"
 
