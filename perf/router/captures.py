@@ -20,7 +20,7 @@ CAPABILITY, NOTIFY = 1, 8
 
 @dataclasses.dataclass(frozen=True)
 class Datagram:
-    """One of the library's; see include/sdk/core/engine/output.cpp."""
+    """One of the library's; see include/sdk/core/engine/transport/frame_writer.cpp."""
 
     kind: int
     envelope_flags: int = 0

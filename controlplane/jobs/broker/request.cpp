@@ -7,7 +7,7 @@
 #include <charconv>
 #include <cmath>
 #include <span>
-#include "sdk/core/engine/caller/call.hpp"
+#include "sdk/core/engine/caller/call_options.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::jobs {

@@ -8,6 +8,16 @@
 #include "sluice/base/random.hpp"
 
 namespace sluice::jobs {
+namespace {
+
+using Stage = agentlib::CallProgress::Stage;
+
+// An attempt's offer stands for a whole backlog, so it looks for free replicas more often. A
+// returned attempt ends, because the scheduler must stop its time limit.
+constexpr agentlib::RetryPolicy kAttemptRetries{
+    .max_backoff_doublings = 4, .resends_returned = false, .awaits_invitation = true};
+
+}  // namespace
 
 ReplicaFinder* Dispatcher::replicas_of(std::uint16_t tenant) {
   const auto server = servers_.find(tenant);
@@ -34,7 +44,7 @@ bool Dispatcher::has_affinity(const LaneKey& lane) {
 void Dispatcher::start(const LaneKey& lane, const Body& body, const JobOption& option,
                        std::int64_t timeout_ms) {
   Submitter& submitter = submitters_[body.terms.claims()];
-  submitter.unaccepted.insert(option.token.get());
+  submitter.pending.insert(option.token.get());
   // The scheduler ends the attempt before the engine does, because it knows the cause.
   const std::uint64_t deadline_ns =
       port_.now_ns() + static_cast<std::uint64_t>(timeout_ms + 1) * kNsPerMs;
@@ -63,41 +73,44 @@ void Dispatcher::submit(Attempt& attempt) {
   options->priority = static_cast<std::uint8_t>(terms.priority());
   options->silence_ns = 15 * kNsPerSecond;
   options->trace = parse_traceparent(terms.traceparent(), terms.tracestate());
-  options->job = &attempt.option;
+  options->header_option = std::as_bytes(std::span(&attempt.option, 1));
+  options->retry = &kAttemptRetries;
+  options->observer = &attempt.progress;
+  submitter.pending.erase(attempt.option.token.get());
   attempt.call = submitter.agent->driver().submit(std::move(*options), port_.now_ns());
   submitter.tokens[attempt.call] = attempt.option.token.get();
 }
 
-const agentlib::Call* Dispatcher::call_of(std::uint64_t token) {
-  const auto attempt = attempts_.find(token);
-  if (attempt == attempts_.end() || attempt->second.call == 0) return nullptr;
-  return attempt->second.submitter.agent->driver().engine().find_call(attempt->second.call);
+void Dispatcher::Progress::on_progress(const agentlib::CallProgress& progress) {
+  if (progress == latest_) return;
+  latest_ = progress;
+  if (progress.stage == Stage::kAccepted || progress.is_busy) submitter_.pending.insert(token_);
 }
 
-bool Dispatcher::has_worker(std::uint64_t token) {
-  if (const agentlib::Call* call = call_of(token)) return call->receiver() != nullptr;
+agentlib::CallProgress Dispatcher::progress_of(std::uint64_t token) const {
   const auto attempt = attempts_.find(token);
-  return attempt != attempts_.end() && attempt->second.call != 0;  // Its outcome is waiting.
+  return attempt != attempts_.end() ? attempt->second.progress.latest() : agentlib::CallProgress();
+}
+
+// An attempt whose outcome is still queued also counts.
+bool Dispatcher::has_worker(std::uint64_t token) {
+  return progress_of(token).stage != Stage::kSearching;
 }
 
 Replica Dispatcher::replica_of(std::uint64_t token) {
-  const agentlib::Call* call = call_of(token);
-  if (call == nullptr) return kUnknownReplica;
-  if (call->peer() != nullptr) return IdHash()(call->peer()->id);
-  const auto* selection = call->as<agentlib::ReplicaSelection>();
-  return selection == nullptr || selection->occupied().empty()
-             ? kUnknownReplica
-             : IdHash()(selection->occupied().back());
+  const std::optional<Id> replica = progress_of(token).replica;
+  return replica ? IdHash()(*replica) : kUnknownReplica;
 }
 
 // A worker that moves between gateways makes its calls under a second name of the same service.
 bool Dispatcher::is_from_worker(std::uint64_t token, const agentlib::Message& request) {
-  const agentlib::Call* call = call_of(token);
-  const agentlib::Peer* worker = call != nullptr ? call->peer() : nullptr;
-  if (worker == nullptr) return false;
-  if (!worker->caller) return request.sender() == worker->id;
-  return request.caller && request.caller->tenant == worker->caller->tenant &&
-         request.caller->claims().service == worker->caller->claims().service;
+  const agentlib::CallProgress progress = progress_of(token);
+  if (progress.stage == Stage::kSearching || !progress.replica) return false;
+  const agentlib::Engine& engine = attempts_.at(token).submitter.agent->driver().engine();
+  const agentlib::Caller* worker = engine.receiver_status(*progress.replica).identity;
+  if (worker == nullptr) return request.sender() == *progress.replica;
+  return request.caller && request.caller->tenant == worker->tenant &&
+         request.caller->claims().service == worker->claims().service;
 }
 
 void Dispatcher::cancel(std::uint64_t token) {
@@ -105,7 +118,7 @@ void Dispatcher::cancel(std::uint64_t token) {
   if (entry.empty()) return;
   Submitter& submitter = entry.mapped().submitter;
   submitter.used_ns = port_.now_ns();
-  submitter.unaccepted.erase(token);
+  submitter.pending.erase(token);
   if (submitter.tokens.erase(entry.mapped().call) != 0)
     submitter.agent->driver().engine().cancel(entry.mapped().call, port_.now_ns());
 }
@@ -129,12 +142,12 @@ void Dispatcher::advance(Scheduler& scheduler, const DatabaseQueue& database_que
       take_event(submitter, *event, scheduler);
     }
     for (const std::uint64_t token :
-         std::vector(submitter.unaccepted.begin(), submitter.unaccepted.end()))
-      follow_offer(token, scheduler);
+         std::vector(submitter.pending.begin(), submitter.pending.end()))
+      handle_pending(token, scheduler);
   }
 }
 
-void Dispatcher::follow_offer(std::uint64_t token, Scheduler& scheduler) {
+void Dispatcher::handle_pending(std::uint64_t token, Scheduler& scheduler) {
   const auto found = attempts_.find(token);
   if (found == attempts_.end()) return;
   Attempt& attempt = found->second;
@@ -149,11 +162,10 @@ void Dispatcher::follow_offer(std::uint64_t token, Scheduler& scheduler) {
                    .text = refusal ? refusal->message()
                                    : "the control plane did not register the job's agent"}));
   }
-  const agentlib::Call* call = call_of(token);
-  if (call != nullptr && call->is<agentlib::AwaitingReply>()) {
-    attempt.submitter.unaccepted.erase(token);
+  attempt.submitter.pending.erase(token);
+  if (attempt.progress.latest().stage == Stage::kAccepted) {
     scheduler.accepted(token);
-  } else if (call != nullptr && call->attempts.was_busy) {
+  } else if (attempt.progress.latest().is_busy) {
     scheduler.busy(token);
   }
 }
@@ -198,7 +210,7 @@ void Dispatcher::end_idle_agents() {
                    quoted_value(refusal->message()));
     const bool has_ended = port_.now_ns() >= submitter.used_ns + idle_ns ||
                            (session != nullptr && session->is_refused_for_good());
-    next = has_ended && submitter.tokens.empty() && submitter.unaccepted.empty()
+    next = has_ended && submitter.tokens.empty() && submitter.pending.empty()
                ? submitters_.erase(next)
                : std::next(next);
   }

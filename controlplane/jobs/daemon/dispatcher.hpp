@@ -37,13 +37,27 @@ class Dispatcher final : public WorkerTransport {
   void end_all_agents() noexcept { submitters_.clear(); }
 
  private:
+  // The agent that makes the attempts for one set of claims.
   struct Submitter {
     std::unique_ptr<DaemonAgent> agent;
-    std::set<std::uint64_t> unaccepted;                       // tokens
-    std::unordered_map<std::uint64_t, std::uint64_t> tokens;  // by call
-    std::uint64_t used_ns = 0;
-    std::uint64_t ask_ns = 0;  // for the job pass
+    // The tokens of the attempts that wait for the agent, or have progress for the scheduler.
+    std::set<std::uint64_t> pending;
+    std::unordered_map<std::uint64_t, std::uint64_t> tokens;  // maps call ids to tokens
+    std::uint64_t used_ns = 0;                                // when the latest attempt ended
+    std::uint64_t ask_ns = 0;  // when the job pass may be requested again
     bool has_warned = false;
+  };
+  // Keeps the latest progress event of an attempt's call until advance() tells the scheduler.
+  class Progress final : public agentlib::CallObserver {
+   public:
+    Progress(Submitter& submitter, std::uint64_t token) : submitter_(submitter), token_(token) {}
+    void on_progress(const agentlib::CallProgress& progress) override;
+    const agentlib::CallProgress& latest() const noexcept { return latest_; }
+
+   private:
+    Submitter& submitter_;
+    std::uint64_t token_;
+    agentlib::CallProgress latest_;
   };
   struct Attempt {
     Submitter& submitter;
@@ -52,13 +66,15 @@ class Dispatcher final : public WorkerTransport {
     JobOption option;
     std::uint64_t started_ns;
     std::uint64_t deadline_ns;
+    Progress progress{submitter, option.token.get()};
     std::uint64_t call = 0;  // is 0 until the agent is registered
   };
 
   void submit(Attempt& attempt);
-  const agentlib::Call* call_of(std::uint64_t token);
+  agentlib::CallProgress progress_of(std::uint64_t token) const;
   void take_event(Submitter& submitter, agentlib::Event& event, Scheduler& scheduler);
-  void follow_offer(std::uint64_t token, Scheduler& scheduler);
+  // Submits a pending attempt, or reports its progress to the scheduler.
+  void handle_pending(std::uint64_t token, Scheduler& scheduler);
   ReplicaFinder* replicas_of(std::uint16_t tenant);
 
   SharedPort& port_;

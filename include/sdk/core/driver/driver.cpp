@@ -378,7 +378,7 @@ void Driver::measure_load(std::uint64_t now_ns) {
 void Driver::report_load(bool is_renewal, std::uint64_t now_ns) {
   const auto busy = load_.next(is_renewal, now_ns);
   if (!busy || !session_.is_registered()) return;
-  const Datagram out = engine_.load_report(*busy, now_ns);
+  const Datagram out = engine_.transport().writer().load_report(*busy, now_ns);
   std::ignore = network_.send(router_, std::span(&out, 1));
 }
 
@@ -428,7 +428,7 @@ void Driver::forget_terms() {
 
 void Driver::send_echo(std::size_t router, std::uint64_t now_ns) {
   if (routers_[router].id == Id{}) return;  // an agent that does not register may never learn it
-  const Datagram out = engine_.echo(routers_[router].id, now_ns);
+  const Datagram out = engine_.transport().writer().echo(routers_[router].id, now_ns);
   std::ignore = network_.send(router, std::span(&out, 1));
 }
 

@@ -48,17 +48,16 @@ Dispatcher::Route& Dispatcher::route_to(const Id& subscriber) {
 // Also notices the recovery of a subscriber.
 bool Dispatcher::is_troubled(Route& route) {
   if (!route.trouble) return false;
-  const Peer* peer = engine_.known_peer(route.subscriber());
-  if (peer != nullptr && peer->incarnation != 0 && peer->heard_ns > route.trouble_ns &&
-      (route.trouble->reason != SLUICE_BUSY || peer->stated_room.value_or(2) > 1)) {
+  const ReceiverStatus status = engine_.receiver_status(route.subscriber());
+  if (status.has_answered && status.heard_ns > route.trouble_ns &&
+      (route.trouble->reason != SLUICE_BUSY || status.queue.room.value_or(2) > 1)) {
     route.trouble.reset();
   }
   return route.trouble.has_value();
 }
 
 std::size_t Dispatcher::stated_backlog(const Route& route) const {
-  const Peer* peer = engine_.known_peer(route.subscriber());
-  return peer != nullptr ? peer->stated_backlog : 0;
+  return engine_.receiver_status(route.subscriber()).queue.backlog;
 }
 
 // A member that gets no records needs probes to show its recovery. A probe must not precede a
@@ -211,9 +210,9 @@ void Dispatcher::take_ended(const Event& event) {
     return;
   }
   // A record can also time out although its subscriber responds.
-  const Peer* peer = engine_.known_peer(route.subscriber());
-  const bool responds = failure.reason == SLUICE_TIMEOUT && peer != nullptr &&
-                        peer->heard_ns > (sent.time_ns + now_ns_) / 2;
+  const ReceiverStatus status = engine_.receiver_status(route.subscriber());
+  const bool responds =
+      failure.reason == SLUICE_TIMEOUT && status.heard_ns > (sent.time_ns + now_ns_) / 2;
   if (is_lack_of_response(failure.reason) && !responds) {
     // Later failures only age the queue, which need not be reviewed for each of them.
     review_ns_ = std::min(review_ns_, now_ns_ + (route.trouble ? kNsPerSecond : 0));

@@ -9,6 +9,10 @@
 namespace sluice::agentlib {
 namespace {
 
+// A subscriber's next process may have other subscriptions, so records do not wait for it.
+constexpr RetryPolicy kRecordRetries{.shutdown_error =
+                                         "not delivered: the subscriber is shutting down"};
+
 BatchedRecord batched(const Delivery& delivery) noexcept {
   return {delivery.record->payload.bytes(), delivery.record->trace};
 }
@@ -28,13 +32,12 @@ Payload batch_of(std::span<const Delivery> deliveries) {
 
 // Returns how many more records may be in flight. The first one finds out whether the subscriber
 // keeps their order, and a single one also probes a subscriber that is full.
-std::size_t Feed::window(const Peer* peer) const noexcept {
+std::size_t Feed::window(const ReceiverQueue& receiver) const noexcept {
   constexpr std::size_t kMaxBytes = 4 << 20;
   if (sent_.size() >= max_calls_ || sent_bytes_ >= kMaxBytes) return 0;
   std::size_t limit = 1;
-  if (peer != nullptr && peer->stated_room)
-    limit =
-        *peer->stated_room == 0 ? TransferWindow::kTransfers : std::max(*peer->stated_room - 1, 1U);
+  if (receiver.room)
+    limit = *receiver.room == 0 ? TransferWindow::kTransfers : std::max(*receiver.room - 1, 1U);
   return limit - std::min(limit, sent_records_);
 }
 
@@ -53,12 +56,14 @@ std::size_t Feed::batchable(std::size_t limit) const noexcept {
 
 bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) {
   if (queue_.empty()) return false;
-  if (engine.is_rate_limited()) max_calls_ = kMinCalls;
-  const Peer* peer = engine.known_peer(subscriber_);
-  const std::size_t room = window(peer);
+  if (engine.transport().throttle().is_on()) max_calls_ = kMinCalls;
+  const ReceiverQueue receiver = engine.receiver_status(subscriber_).queue;
+  const std::size_t room = window(receiver);
   if (room == 0) return false;
-  const bool may_batch =
-      queue_.size() > 1 && peer != nullptr && peer->orders_records() && engine.may_batch(now_ns);
+  const bool wants_batch = queue_.size() > 1 && receiver.keeps_order();
+  // A batch hides its records from rules and rate limits, so the router's terms must allow it.
+  if (wants_batch) engine.transport().writer().request_terms();
+  const bool may_batch = wants_batch && now_ns < engine.router().shares_until_ns;
   const std::size_t count = may_batch ? std::max<std::size_t>(batchable(room), 1) : 1;
   Sent& sent = sent_.emplace_back();
   sent.time_ns = now_ns;
@@ -78,7 +83,9 @@ bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) 
                              .priority = first.priority,
                              .trace = count == 1 ? first.trace : std::nullopt,
                              .events = &events,
-                             .records = static_cast<std::uint32_t>(count)},
+                             .is_ordered = true,
+                             .batch_size = static_cast<std::uint32_t>(count),
+                             .retry = &kRecordRetries},
                             now_ns);
   return true;
 }

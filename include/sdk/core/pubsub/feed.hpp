@@ -41,7 +41,7 @@ class Feed {
  private:
   static constexpr std::size_t kMinCalls = 8;
 
-  std::size_t window(const Peer* peer) const noexcept;
+  std::size_t window(const ReceiverQueue& receiver) const noexcept;
   std::size_t batchable(std::size_t limit) const noexcept;
 
   Id subscriber_;

@@ -83,7 +83,7 @@ void Channels::refresh(std::uint64_t now_ns) {
   if (is_pending || lacks_voucher)
     refresh_ns_ = now_ns + kSlowRetryNs;  // the clock may have been wrong
   const bool cannot_seal = trust.seal() == Seal::kOffered && lacks_voucher && !trust.router_seals();
-  engine_.set_seal(cannot_seal ? Seal::kOff : trust.seal());
+  engine_.transport().set_seal(cannot_seal ? Seal::kOff : trust.seal());
   EngineOptions& options = engine_.options();
   const TenantTrust* own = trust.find(session_.identity().tenant);
   options.features &= ~agent_feature::kMustSeal;
@@ -122,7 +122,7 @@ bool Channels::seal(Datagram& datagram, std::vector<std::byte>& buffer, std::uin
 // agent that has said that it cannot encrypt. The engine retransmits what is held back here.
 bool Channels::sends_plaintext(const Datagram& datagram, std::uint64_t now_ns) {
   const Id& to = datagram.head.envelope.destination;
-  const std::optional<bool> seals = is_required() ? true : engine_.peer_seals(to);
+  const std::optional<bool> seals = is_required() ? true : engine_.transport().peer_seals(to);
   if (!seals.value_or(datagram.head.frame.kind() == FrameKind::kPiece)) return true;
   if (seals.has_value()) {
     send_hello(to, links_.use(to, now_ns), 0, kFastRetryNs, now_ns);
@@ -204,7 +204,7 @@ void Channels::take_unknown_channel(const Datagram::Head& head, std::uint64_t no
   const Id& from = head.envelope.source;
   engine_.tally().count(Counter::kDroppedNoChannel);
   if (!is_on()) {
-    if (!engine_.refuse_earlier(from, head.frame) && head.frame.packet.get() != 0)
+    if (!engine_.transport().refuse_earlier(from, head.frame) && head.frame.packet.get() != 0)
       engine_.probe(from, now_ns);  // in clear, which ends the other agent's channel
     return recheck_seal_mode(head.envelope, now_ns);
   }
@@ -213,7 +213,8 @@ void Channels::take_unknown_channel(const Datagram::Head& head, std::uint64_t no
   if (channel == nullptr || channel->incarnation != head.frame.incarnation.get() ||
       now_ns >= channel->made_ns + kNsPerSecond) {
     (void)await_channel(head, true, now_ns);
-  } else if (!engine_.refuse_earlier(from, head.frame) && link.handshakes.allow(now_ns)) {
+  } else if (!engine_.transport().refuse_earlier(from, head.frame) &&
+             link.handshakes.allow(now_ns)) {
     engine_.probe(from, now_ns);  // the first datagram of the new channel may have been lost
   }
 }
@@ -221,8 +222,8 @@ void Channels::take_unknown_channel(const Datagram::Head& head, std::uint64_t no
 bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   SealLink& link = links_.use(from, now_ns);
-  const bool has_hope =
-      link.note_waiting_frame(head.frame.incarnation.get(), engine_.seal_patience_ns(), now_ns);
+  const bool has_hope = link.note_waiting_frame(head.frame.incarnation.get(),
+                                                engine_.router().plaintext_grace_ns(), now_ns);
   const bool is_offer = head.frame.kind() == FrameKind::kOffer;
   if (keeps) link.keep(head);
   if (const std::uint16_t tenant = head.envelope.tenant.get(); !session_.trust().find(tenant))
@@ -240,7 +241,7 @@ void Channels::take_offer(const Datagram::Head& head, std::uint64_t now_ns) {
     return pass_offer(head, *channel, now_ns);
   // If the clock is hours ahead, every voucher seems expired, and waiting would hide the cause.
   if (!is_required() && vouchers_.key(epoch_s(now_ns)) == nullptr)
-    engine_.refuse_if_clocks_differ(head, now_ns);
+    engine_.transport().refuse_if_clocks_differ(head, now_ns);
   (void)await_channel(head, true, now_ns);
 }
 
@@ -257,7 +258,7 @@ bool Channels::pass_kept(SealLink& link, const Channel& channel, std::uint64_t n
   for (const Datagram::Head& head : std::exchange(link.kept, {})) {
     if (channel.incarnation != head.frame.incarnation.get()) continue;
     if (head.frame.kind() != FrameKind::kOffer) {
-      is_answered |= engine_.refuse_earlier(head.envelope.source, head.frame);
+      is_answered |= engine_.transport().refuse_earlier(head.envelope.source, head.frame);
     } else if (head.frame.heard.get() == 0) {
       pass_offer(head, channel, now_ns);
       is_answered = true;
@@ -308,7 +309,7 @@ void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
     return;
   }
   if (!await_channel(head, false, now_ns) && begins_message(head.frame))
-    engine_.deny(from, head.frame, denied_type::kClear);
+    engine_.transport().refusals().deny(from, head.frame, denied_type::kClear);
 }
 
 void Channels::recheck_seal_mode(const Envelope& envelope, std::uint64_t now_ns) {

@@ -40,7 +40,7 @@ TEST(JobOption, TravelsInTheFirstPieceAndDisplacesOnlyALongTracestate) {
                               .payload = Payload::copy(sealed::bytes_in(text)),
                               .flags = SLUICE_ANSWER_WANTED,
                               .trace = trace(),
-                              .job = &job},
+                              .header_option = std::as_bytes(std::span(&job, 1))},
                              net.now_ns);
         net.run(300);
         ASSERT_EQ(worker.handled.size(), 1U);

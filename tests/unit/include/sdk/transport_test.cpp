@@ -450,9 +450,10 @@ TEST_F(Transport, AnOfferWaitsForTheFarthestRouter) {
 TEST_F(Transport, TheFirstRecordDoesNotWaitForLaterOnes) {
   const std::string text(250'000, 'x');
   for (int i = 0; i < 8; ++i) {
-    world_[a_].submit(
-        {.to = to(b_), .payload = Payload::copy(std::as_bytes(std::span(text))), .records = 1},
-        world_.now_ns);
+    world_[a_].submit({.to = to(b_),
+                       .payload = Payload::copy(std::as_bytes(std::span(text))),
+                       .is_ordered = true},
+                      world_.now_ns);
   }
   world_.flush(a_);
   ASSERT_TRUE(world_.next(b_, kNsPerSecond));

@@ -1,11 +1,13 @@
-// Calls to all replicas (fan_out.hpp). An encrypted post is a call whose outcome is only counted.
 #include "sdk/core/engine/caller/fan_out.hpp"
 
 #include <algorithm>
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
+#include <vector>
 
-#include "sdk/core/engine/engine.hpp"
+#include "sdk/core/engine/caller/callee.hpp"
 #include "sluice/base/stand_in.hpp"
 
 namespace sluice::agentlib {
@@ -23,8 +25,9 @@ FanOut::Reply& FanOut::reply_of(const Id& replica) {
 
 // A tag is not authenticated, so it never keeps a broadcast from an agent that encrypts.
 bool FanOut::claim_program(const Peer& member) {
-  Program claimed{.member = member.id, .replica = std::nullopt, .tag = member.replica_tag};
-  if (member.caller) claimed.replica = replica_id(member.id, member.caller->name);
+  Program claimed{
+      .member = member.id(), .replica = std::nullopt, .tag = callee_of(member).replica_tag};
+  if (member.identity()) claimed.replica = replica_id(member.id(), member.identity()->name);
   const auto tag_of = [](const Program& one) {
     return one.tag != 0 ? one.tag : load<Big32>(one.member.bytes.data()).get();
   };
@@ -33,7 +36,7 @@ bool FanOut::claim_program(const Peer& member) {
     if (one.replica || claimed.replica) return one.replica == claimed.replica;
     return (one.tag != 0 || claimed.tag != 0) && tag_of(one) == tag_of(claimed);
   });
-  if (known != programs_.end()) return known->member == member.id;
+  if (known != programs_.end()) return known->member == member.id();
   programs_.push_back(claimed);
   return true;
 }
@@ -71,76 +74,6 @@ std::optional<Failure> FanOut::conclude() {
                 SLUICE_MAX_ERROR_BYTES);
   failure.members = std::make_shared<const std::vector<MemberFailure>>(std::move(failed));
   return failure;
-}
-
-void Engine::end_collection(Call& call, std::uint64_t now_ns) {
-  if (auto failure = call.as<FanOut>()->conclude()) {
-    failure->delivered = was_delivered(call);
-    return fail(call, *std::move(failure), now_ns);
-  }
-  tell(SLUICE_EVENT_REPLY, call, nullptr, {});  // no more replies
-  end(call);
-}
-
-void Engine::submit_post(CallOptions&& options, std::uint64_t now_ns) {
-  constexpr std::size_t kMostCalls = 20'000;  // nothing makes a program that posts wait
-  if (calls_.size() >= kMostCalls || !fits(options.payload.size(), kWhole)) {
-    return tally_.lose(Counter::kDroppedPost);
-  }
-  options.is_post = true;
-  submit(std::move(options), now_ns);
-}
-
-void Engine::ask_member(Call& call, Peer& member, std::uint64_t now_ns) {
-  if (!call.as<FanOut>()->claim_program(member)) return;
-  FanOut::Reply& reply = call.as<FanOut>()->reply_of(member.id);
-  if (reply.child != 0) return;
-  const CallOptions& given = call.options;
-  Call& one = calls_.add(std::make_unique<Call>(
-      CallOptions{.to = {.id = member.id},
-                  .payload = Payload::copy(given.payload.bytes()),
-                  .flags = given.flags & (SLUICE_ANSWER_WANTED | SLUICE_PART | SLUICE_TRACE),
-                  .type = given.type,
-                  .deadline_ns = given.is_post ? call.own_deadline_ns : given.deadline_ns,
-                  .handler = given.to.id,
-                  .priority = given.priority,
-                  .silence_ns = given.silence_ns,
-                  .is_post = given.is_post,
-                  .capability = given.capability,
-                  .trace = given.trace}));
-  one.collector = given.is_post ? 0 : call.id;
-  one.attempts.first_ns = now_ns;
-  reply.child = one.id;
-  reply.reason = SLUICE_OK;  // it may have refused an earlier offer
-  reply.has_ended = given.is_post;
-  call.attempts.may_have_run = true;
-  send_to(one, member, now_ns);
-}
-
-// Takes an event of a call that the program does not know.
-void Engine::tell_collector(sluice_event_kind kind, const Call& call, MessagePtr message,
-                            Failure&& failure) {
-  if (call.options.is_post && kind == SLUICE_EVENT_FAILED) tally_.count(Counter::kDroppedPost);
-  Call* collector = calls_.find(call.collector);
-  if (collector == nullptr) {
-    if (message) memory_ -= message->size;
-    return;
-  }
-  FanOut::Reply& reply = collector->as<FanOut>()->reply_of(call.options.to.id);
-  if (message) {
-    reply.has_ended = kind == SLUICE_EVENT_REPLY;
-    return tell_part(*collector, std::move(message));
-  }
-  if (now_ns_ >= collector->options.deadline_ns) return;  // end_collection() says so
-  reply.has_ended = true;
-  if (failure.reason != SLUICE_UNREACHABLE || failure.delivered != SLUICE_NOT_DELIVERED)
-    reply.fail(failure.reason, std::move(failure.text));
-}
-
-// The call whose parts the program reads.
-const Call& Engine::reader_of(const Call& call) const noexcept {
-  const Call* collector = call.collector == 0 ? nullptr : calls_.find(call.collector);
-  return collector != nullptr ? *collector : call;  // NOLINT(*-ref-from-parameter): no temporary
 }
 
 }  // namespace sluice::agentlib

@@ -10,8 +10,9 @@
 #include <vector>
 
 #include "sdk/core/engine/caller/offer.hpp"
+#include "sdk/core/engine/common/chunks.hpp"
 #include "sdk/core/engine/common/failure.hpp"
-#include "sdk/core/engine/peer.hpp"
+#include "sdk/core/engine/transport/peer.hpp"
 
 namespace sluice::agentlib {
 

@@ -16,6 +16,31 @@ std::string_view at_most(std::string_view text, std::size_t bytes) noexcept {
 
 }  // namespace
 
+CallFailure counted_as(sluice_reason reason, bool is_missing) noexcept {
+  switch (reason) {
+    case SLUICE_UNREACHABLE:
+      return is_missing ? CallFailure::kNoMember : CallFailure::kUnreachable;
+    case SLUICE_REFUSED:
+      return CallFailure::kHandlerError;
+    case SLUICE_BUSY:
+      return CallFailure::kBusy;
+    case SLUICE_TIMEOUT:
+      return CallFailure::kTimeout;
+    case SLUICE_LOST_CONTACT:
+      return CallFailure::kLostContact;
+    case SLUICE_RESTARTED:
+      return CallFailure::kRestarted;
+    case SLUICE_TOO_LARGE:
+      return CallFailure::kTooLarge;
+    case SLUICE_DENIED:
+      return CallFailure::kDenied;
+    case SLUICE_CANCELLED:
+      return CallFailure::kCancelled;
+    default:
+      return CallFailure::kOther;
+  }
+}
+
 void CallCounts::turn(bool is_on) {
   if (std::exchange(is_on_, is_on) && !is_on) take();
 }

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -18,11 +19,17 @@
 #include "sluice/agent.h"
 #include "sluice/agent/call_report.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/wire/trace_context.hpp"
 
 namespace sluice::agentlib {
 
 // `is_missing`: the call was to a capability, and has found no member.
 CallFailure counted_as(sluice_reason reason, bool is_missing) noexcept;
+
+// Returns the id of a sampled trace. Other traces have no spans, so they get the nil id.
+inline Id trace_id_of(const std::optional<TraceContext>& trace) noexcept {
+  return trace && trace->is_sampled() ? Id{trace->trace_id} : Id{};
+}
 
 struct CallKey {
   CallKind kind = CallKind::kRequest;

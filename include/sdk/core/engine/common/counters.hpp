@@ -54,6 +54,15 @@ enum class Counter : std::uint8_t {
   kCount,
 };
 
+// Counts unusable datagrams and retransmission timeouts.
+struct ProtocolCounts {
+  std::uint64_t malformed = 0;
+  std::uint64_t stale = 0;         // They came from an earlier process, or had a wrong time.
+  std::uint64_t misaddressed = 0;  // They were meant for another agent.
+  std::uint64_t repeated = 0;      // Their message had already arrived.
+  std::uint64_t timeouts = 0;
+};
+
 class Counters {
  public:
   void count(Counter counter, std::uint64_t times = 1) noexcept {
@@ -70,6 +79,8 @@ class Counters {
     return values_[std::to_underlying(counter)];
   }
   std::vector<sluice_counter> list() const;
+  ProtocolCounts& protocol() noexcept { return protocol_; }
+  const ProtocolCounts& protocol() const noexcept { return protocol_; }
 
   // When the program must get a warning; kNever if there is no new loss, or one is on its way.
   std::uint64_t warning_ns() const noexcept {
@@ -84,6 +95,7 @@ class Counters {
  private:
   using Values = std::array<std::uint64_t, std::to_underlying(Counter::kCount)>;
 
+  ProtocolCounts protocol_;
   Values values_{};
   Values untold_{};
   std::array<std::uint64_t, SLUICE_SYSTEM + 1> failed_{};  // calls, by reason

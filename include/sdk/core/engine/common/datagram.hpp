@@ -74,6 +74,11 @@ inline bool is_for_another(const Envelope& envelope, const Id& self) noexcept {
          (envelope.flags & message_flag::kCapability) == 0 && envelope.destination != self;
 }
 
+// Returns whether the sender has chosen the receiver, rather than a router.
+inline bool names_receiver(const Envelope& envelope) noexcept {
+  return (envelope.flags & message_flag::kCapability) == 0;
+}
+
 // Whether a rule of a router made this copy. Unlike agents' messages to a capability, copies do not
 // ask for notices.
 inline bool is_mirrored(const Envelope& envelope) noexcept {
@@ -87,6 +92,13 @@ inline std::uint64_t addressed(const Envelope& envelope) noexcept {
   return (envelope.flags & message_flag::kCapability) != 0
              ? load<Big64>(envelope.destination.bytes.data()).get()
              : envelope.routing_key.get();
+}
+
+// See Message::broadcast. The sender never uses the same `time` and `count` together again.
+inline std::uint64_t broadcast_number(const Envelope& envelope, std::uint64_t time,
+                                      std::uint64_t count) noexcept {
+  constexpr std::uint64_t kSpread = 0x9e3779b97f4a7c15;
+  return (envelope.flags & message_flag::kAllMembers) != 0 ? time + (count * kSpread) : 0;
 }
 
 }  // namespace sluice::agentlib

@@ -67,6 +67,11 @@ struct Message : sluice_message {
   std::byte* bytes() noexcept { return reinterpret_cast<std::byte*>(this + 1); }
   std::uint64_t slot_address() const noexcept { return function != 0 ? function : sent_to; }
   Id sender() const noexcept { return load<Id>(from); }
+  // Takes over what the other message's header options contained.
+  void take_options_of(Message& other) {
+    trace = other.trace;
+    job = std::move(other.job);
+  }
 
   struct Free {
     void operator()(Message* message) const noexcept {

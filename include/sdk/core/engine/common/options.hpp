@@ -14,6 +14,12 @@
 
 namespace sluice::agentlib {
 
+// Returns the incarnation of a process that starts at this time. A later start always has a higher
+// one, also within the same millisecond.
+constexpr std::uint64_t incarnation_at(std::uint64_t unix_ns) noexcept {
+  return unix_ns / kNsPerMs << 20 | unix_ns % kNsPerMs;
+}
+
 struct EngineOptions {
   Id self;
   std::uint16_t tenant = 0;
@@ -56,14 +62,24 @@ struct RouterState {
 
   // The round trip to allow for an agent whose router is not known.
   std::uint64_t farthest_ns() const noexcept { return round_trip_ns + cluster_round_trip_ns; }
+  // Where encryption is required, an agent that keeps sending plaintext for this long is denied.
+  std::uint64_t plaintext_grace_ns() const noexcept { return 1500 * kNsPerMs + 4 * farthest_ns(); }
 };
 
 // What the Channels know about the agent's encryption.
 struct SealState {
-  Seal mode = Seal::kOff;    // see Engine::set_seal()
+  Seal mode = Seal::kOff;    // see PeerTransport::set_seal()
   bool is_readable = false;  // the tenant's payloads are only proven, so offers may have them
   std::string service;       // of the agent's pass, for errors
   std::string problem;       // why the agent cannot seal, for errors
+};
+
+// What the engine is told from outside. The caller and the server can only read it.
+struct EngineInputs {
+  EngineOptions options;
+  RouterState router = {};
+  SealState sealing = {};
+  std::uint64_t now_ns = 0;  // the latest time that the engine was given
 };
 
 }  // namespace sluice::agentlib

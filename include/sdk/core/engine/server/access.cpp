@@ -46,24 +46,6 @@ bool matches_caller(std::string_view pattern, const sluice_caller& caller,
   return split && split->matches(caller.service, caller.tenant);
 }
 
-Caller::Caller(std::string its_name, std::string its_user,
-               std::shared_ptr<const agent::PassClaims> claims, bool is_readable,
-               std::uint64_t until_s)
-    : sluice_caller{},
-      name_(std::move(its_name)),
-      user_(std::move(its_user)),
-      pass_id_(agent::pass_id_text(claims->id)),
-      claims_(std::move(claims)),
-      until_s_(until_s),
-      limits_calls_(agent::limits_calls(*claims_)),
-      is_readable_(is_readable) {
-  name = name_.c_str();
-  service = claims_->service.c_str();
-  user = user_.empty() ? nullptr : user_.c_str();
-  pass_id = pass_id_.c_str();
-  tenant = claims_->tenant;
-}
-
 Result<CallerList> CallerList::parse(std::span<const std::string> patterns,
                                      std::uint16_t own_tenant) {
   constexpr std::size_t kMost = 1000;
@@ -117,7 +99,7 @@ bool Access::is_listed(const Caller* caller, std::uint64_t sent_to) const {
 }
 
 std::uint16_t Access::judge(const Caller* caller, std::uint64_t sent_to) const {
-  // The list comes first, because Engine::drop_if_denied() lets kPass pass.
+  // The list comes first, because Handlers::drop_if_denied() lets kPass pass.
   if (has_lists() && !is_listed(caller, sent_to))
     return caller == nullptr ? denied_type::kClear : denied_type::kCallers;
   if (caller == nullptr || !caller->limits_calls()) return 0;

@@ -1,6 +1,5 @@
-// Who has sent a sealed message, and who may call what: the lists of sluice_allow(), and the claims
-// of the other agent's pass. A Caller never changes, and any thread may read it; Access is for one
-// thread.
+// Decides who may call what, from the lists of sluice_allow() and the claims of the other agent's
+// pass. One thread.
 #pragma once
 
 #include <cstdint>
@@ -11,39 +10,11 @@
 #include <string_view>
 #include <vector>
 
+#include "sdk/core/engine/common/peer_identity.hpp"
 #include "sluice/agent.h"
 #include "sluice/base/result.hpp"
 
-namespace sluice::agent {
-struct PassClaims;
-}
-
 namespace sluice::agentlib {
-
-// The other end of a channel. Each of its messages keeps it.
-class Caller : public sluice_caller, public std::enable_shared_from_this<Caller> {
- public:
-  // `user`: empty if there is none. `is_readable`: payloads are proven, but not encrypted.
-  // `until_s`: the end of the channel.
-  Caller(std::string its_name, std::string its_user,
-         std::shared_ptr<const agent::PassClaims> claims, bool is_readable, std::uint64_t until_s);
-  Caller(const Caller&) = delete;
-  Caller& operator=(const Caller&) = delete;
-
-  const agent::PassClaims& claims() const noexcept { return *claims_; }
-  bool limits_calls() const noexcept { return limits_calls_; }
-  std::uint64_t until_s() const noexcept { return until_s_; }
-  bool is_readable() const noexcept { return is_readable_; }
-
- private:
-  std::string name_;
-  std::string user_;
-  std::string pass_id_;
-  std::shared_ptr<const agent::PassClaims> claims_;
-  std::uint64_t until_s_;
-  bool limits_calls_;
-  bool is_readable_;
-};
 
 // Whether a pattern such as "acme/*/web" or "tools/**@2" matches the caller.
 bool matches_caller(std::string_view pattern, const sluice_caller& caller,
@@ -64,7 +35,7 @@ class CallerList {
   std::vector<Entry> entries_;
 };
 
-class Access {
+class Access final : public ReplicaAuthorizer {
  public:
   // What the agent's routers know.
   class Registry {
@@ -97,8 +68,7 @@ class Access {
   // Returns the address of the MCP server that gets routed tool calls to this capability, or 0 if
   // the agent does not offer both.
   std::uint64_t tool_server_of(std::uint64_t function) const;
-  // Whether the agent that answers an offer to this capability may take the message.
-  bool may_serve(const Caller* member, std::string_view capability) const;
+  bool may_serve(const Caller* member, std::string_view capability) const override;
 
  private:
   struct List {

@@ -54,7 +54,7 @@ Admission::Verdict Admission::judge(const Offer& offer, std::uint64_t now_ns) {
   }
   Places& places = places_[places_of(offer.sent_to)];
   if (places.line.empty() && wait(offer.sent_to, now_ns) == Wait::kNone &&
-      (!offer.ticket.is_job || has_free_slot(places)))
+      (!offer.ticket.needs_free_slot || has_free_slot(places)))
     return Verdict::kTake;
   if (offer.sender != Sender::kTakesTurns) return judge_older(offer, places, now_ns);
   if (offer.is_request) list(places, offer.ticket, kTicketNs, now_ns);
@@ -159,17 +159,17 @@ bool Admission::invite_next(std::uint64_t now_ns) {
     if (places.line.empty()) continue;
     const Rank turn = places.line.first(places.turns).turn;
     const OfferTicket& ticket = places.line.at(turn);
-    if (ticket.is_job ? !has_free_slot(places)
-                      : places.wait(now_ns, ticket.answer_ns) != Wait::kNone)
+    if (ticket.needs_free_slot ? !has_free_slot(places)
+                               : places.wait(now_ns, ticket.answer_ns) != Wait::kNone)
       continue;
     if (between_lines_.compare(best, {turn, turn.since_ns})) chosen = &places;
   }
   if (chosen == nullptr) return false;
   between_lines_.take(best);
   chosen->turns.take(chosen->line.first(chosen->turns));
-  invite(
-      *chosen, best.turn,
-      chosen->line.at(best.turn).is_job ? Invitation::Holds::kPlace : Invitation::Holds::kNothing);
+  invite(*chosen, best.turn,
+         chosen->line.at(best.turn).needs_free_slot ? Invitation::Holds::kPlace
+                                                    : Invitation::Holds::kNothing);
   return true;
 }
 
@@ -239,7 +239,7 @@ void Admission::arrived(Message& message, std::uint64_t transfer, std::uint64_t 
   if (invitations_.empty()) return;
   const auto open = find(message.sender(), transfer);
   if (open == invitations_.end()) return;
-  if (!message.job || open->holds != Invitation::Holds::kNothing)
+  if (!needs_free_slot(message) || open->holds != Invitation::Holds::kNothing)
     message.turn.priority = Rank::kCalledUp;
   drop(open);
 }
@@ -289,10 +289,10 @@ void Admission::fill(Places& places, std::uint64_t now_ns) {
     const Turns::First first = places.waiting.first(places.turns);
     if (first.turn.priority != Rank::kCalledUp) {
       // Short requests go on meanwhile: the invited one will be first in the queue.
-      const bool is_job =
-          !places.line.empty() && places.line.at(places.line.first(places.turns).turn).is_job;
-      const auto holds =
-          places.pace.is_slow() || is_job ? Invitation::Holds::kPlace : Invitation::Holds::kNothing;
+      const bool needs_slot = !places.line.empty() &&
+                              places.line.at(places.line.first(places.turns).turn).needs_free_slot;
+      const auto holds = places.pace.is_slow() || needs_slot ? Invitation::Holds::kPlace
+                                                             : Invitation::Holds::kNothing;
       if (!lets_pass(places, places.turns, first, holds)) {
         places.turns.take(first);
       } else if (holds == Invitation::Holds::kPlace) {
@@ -310,7 +310,7 @@ void Admission::make_ready(MessagePtr message, std::uint64_t now_ns) {
   if (message->id != 0) watch(now_ns);
   backlog_.add(now_ns);
   ready_.push(std::move(message));
-  ++placed_;
+  events_.count_message();
 }
 
 MessagePtr Admission::fetch(std::uint64_t now_ns) {

@@ -11,13 +11,24 @@
 #include <optional>
 #include <vector>
 
-#include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/datagram.hpp"
+#include "sdk/core/engine/common/events.hpp"
 #include "sdk/core/engine/common/timers.hpp"
 #include "sdk/core/engine/server/intake.hpp"
 #include "sdk/core/engine/server/turns.hpp"
 #include "sluice/base/ids.hpp"
 
 namespace sluice::agentlib {
+
+// Returns whether a request is accepted only if its handler can start at once. On the wire, the job
+// option asks for this: an attempt's time limit runs from its acceptance, and a queue of jobs can
+// take far longer than the recent requests suggest.
+inline bool needs_free_slot(const Message& message) noexcept {
+  return message.job != nullptr;
+}
+inline bool needs_free_slot(const Received& in) noexcept {
+  return in.header.size() > kEnvelopeBytes && find_job(in.header);
+}
 
 // The places of a handler: how many messages it works on at a time. Further ones wait here.
 struct Places {
@@ -68,14 +79,17 @@ class Admission {
 
   static constexpr bool takes(Verdict verdict) noexcept { return verdict <= Verdict::kMayWait; }
 
-  // See Engine::limit().
+  explicit Admission(EventQueue& events) : events_(events) {}
+
+  // Lets the program handle at most `count` messages at a time (0 means any number) for the
+  // capability whose id begins with these bytes. Capability 0 covers all without their own limit.
+  // Such messages count against max_waiting and max_memory until their handler ends.
   void limit(std::uint64_t capability, std::uint32_t count, std::uint64_t now_ns);
 
   // Offers. How long a further message to this address would wait for its handler.
   Wait wait(std::uint64_t sent_to, std::uint64_t now_ns) noexcept;
-  // An attempt of a job needs a free slot, because its time limit runs from its acceptance, and
-  // because a queue of jobs can take far longer than the recent requests suggest.
-  bool can_start_job(std::uint64_t sent_to) const noexcept {
+  // Returns whether the handler for this address has a slot that is neither in use nor promised.
+  bool can_start_now(std::uint64_t sent_to) const noexcept {
     return has_free_slot(places_[places_of(sent_to)]);
   }
   Verdict judge(const Offer& offer, std::uint64_t now_ns);
@@ -110,15 +124,15 @@ class Admission {
   // Visits the unfetched messages without a Message::mark, keeping their order for each handler
   // and priority. The visitor either marks the message, or returns false to stop.
   void visit_new(const Visitor& visit);
-  // How many messages have got a place so far, and how many of them wait no longer.
-  std::uint64_t placed() const noexcept { return placed_; }
-  std::uint64_t passed() const noexcept { return placed_ - ready_.size(); }
+  // Returns how many messages have a slot, and wait for the program to fetch them.
+  std::size_t ready() const noexcept { return ready_.size(); }
   // Frees a Message::place. `bytes`: of the message, if it was fetched.
   void leave(std::uint32_t& place, std::uint64_t bytes, std::uint64_t now_ns);
   // Of fetched messages that take a place.
   std::uint64_t handled_bytes() const noexcept { return handled_bytes_; }
 
-  // Health. See Engine::set_stalled().
+  // Health. A program that passes messages on calls this while their consumer is stalled. It then
+  // gets no messages, offers are refused, and waiting requests go back to their senders.
   void set_stalled(bool is_blocked) noexcept;
   bool is_stalled() const noexcept { return is_blocked_ || backlog_.is_stalled(); }
   bool is_program_slow(std::uint64_t now_ns) noexcept {
@@ -163,6 +177,7 @@ class Admission {
   void expire(std::uint64_t now_ns);
   void wake() noexcept { is_due_ = is_due_ || listed_ != 0; }
 
+  EventQueue& events_;
   // By Message::place; the first is for messages without a limit.
   std::vector<Places> places_ = std::vector<Places>(1);
   MessageQueue ready_;  // for the program to fetch
@@ -172,7 +187,6 @@ class Admission {
   Invitations invitations_;
   std::size_t listed_ = 0;   // tickets in all lines
   std::uint32_t holds_ = 0;  // invitations for which the program waits
-  std::uint64_t placed_ = 0;
   std::uint64_t handled_bytes_ = 0;
   std::uint64_t watch_ns_ = kNever;
   std::uint64_t swept_ns_ = 0;  // when old tickets were last removed

@@ -117,9 +117,9 @@ struct OfferTicket {
   Id from;
   std::uint64_t transfer = 0;
   Rank turn;
-  std::uint64_t until_ns = 0;   // unless the offer comes again
-  std::uint64_t answer_ns = 0;  // that its sender needs to follow an invitation
-  bool is_job = false;
+  std::uint64_t until_ns = 0;    // unless the offer comes again
+  std::uint64_t answer_ns = 0;   // that its sender needs to follow an invitation
+  bool needs_free_slot = false;  // The request must not wait at this agent.
 };
 
 class Line {

@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -25,7 +26,17 @@
 
 namespace sluice::agentlib {
 
-struct Call;
+// The originator of a message. It supplies the header fields that the transport does not interpret.
+class MessageSource {
+ public:
+  // Is called for each fragment as it is sent, after the transport has filled in its own fields.
+  virtual void complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) = 0;
+  // Writes the Outgoing::option_bytes of header options that precede the first fragment.
+  virtual void write_options(std::span<std::byte> to) const = 0;
+
+ protected:
+  ~MessageSource() = default;
+};
 
 // A message on its way to another agent.
 struct Outgoing : InBlock {
@@ -39,9 +50,9 @@ struct Outgoing : InBlock {
   std::uint32_t part = 0;
   Payload payload;
   std::uint64_t transfer = 0;  // set by the Sender, except for replies, parts and cancellations
-  Call* call = nullptr;        // whose message it is; nullptr: a reply, part or cancellation
-  std::uint64_t key = 0;       // routing key
-  Counted memory;              // of a reply or part
+  MessageSource* source = nullptr;  // is null for replies, parts and cancellations
+  std::uint64_t key = 0;            // routing key
+  Counted memory;                   // of a reply or part
 
   bool is_numbered() const noexcept {
     return kind == FrameKind::kPiece && (flags & (frame_flag::kReply | frame_flag::kPart)) == 0;

@@ -1,0 +1,65 @@
+#include "sdk/core/engine/caller/call.hpp"
+
+#include <algorithm>
+#include <span>
+
+namespace sluice::agentlib {
+
+std::uint32_t Call::left_ms(std::uint64_t now_ns) const noexcept {
+  const std::uint64_t deadline_ns = options.deadline_ns;
+  if (deadline_ns == kNever) return 0;
+  // Rounds up, so that the other agent does not give up a request that is still awaited.
+  const std::uint64_t ms = (deadline_ns - std::min(deadline_ns, now_ns) + kNsPerMs - 1) / kNsPerMs;
+  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(ms, 1, UINT32_MAX));
+}
+
+CallProgress Call::progress() const noexcept {
+  CallProgress progress{.is_busy = attempts.was_busy};
+  if (const Peer* chosen = peer()) {
+    progress.stage = is<Sending>() ? CallProgress::Stage::kSending : CallProgress::Stage::kAccepted;
+    progress.replica = chosen->id();
+  } else if (const auto* selection = as<ReplicaSelection>()) {
+    if (!selection->occupied().empty()) progress.replica = selection->occupied().back();
+  }
+  return progress;
+}
+
+void Call::complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) {
+  Sending& sending = *as<Sending>();
+  Peer& to = *sending.peer;
+  if (!is_repeated) attempts.queued_ns = to.sender().progress_ns();
+  frame.extra.set(left_ms(now_ns));
+  const std::uint64_t transfer = sending.message->transfer;
+  if (options.is_ordered && (options.batch_size > 1 || callee_of(to).queue.keeps_order())) {
+    frame.flags = frame_flag::kRecords;
+    const std::uint64_t distance = transfer - to.sender().oldest_transfer();
+    frame.message_type.set(
+        static_cast<std::uint16_t>(distance | (options.batch_size > 1 ? record_type::kBatch : 0U)));
+  }
+  if (sending.transfer != 0) return;
+  sending.transfer = transfer;
+  register_call(to, transfer, *this);
+}
+
+void Call::write_options(std::span<std::byte> to) const {
+  const std::size_t trace_bytes = to.size() - options.header_option.size();
+  if (options.trace && trace_bytes != 0) write_trace_options(to.first(trace_bytes), *options.trace);
+  std::ranges::copy(options.header_option, to.data() + trace_bytes);
+}
+
+sluice_delivered was_delivered(const Call& call) noexcept {
+  if (call.is<AwaitingReply>()) {
+    const bool is_whole =
+        !call.upload || (call.upload->has_ended && call.upload->parts_on_way == 0);
+    return is_whole ? SLUICE_DELIVERED : SLUICE_MAYBE_DELIVERED;
+  }
+  // A member does not handle a message that was only offered, but calls of these kinds send the
+  // whole message with the offer.
+  const bool may_be =
+      call.offer() != nullptr
+          ? call.offer()->is_direct || call.has(SLUICE_REPEATABLE)
+          : call.is<Sending>() && !call.as<Sending>()->message->is_certainly_missing();
+  return may_be ? SLUICE_MAYBE_DELIVERED : SLUICE_NOT_DELIVERED;
+}
+
+}  // namespace sluice::agentlib

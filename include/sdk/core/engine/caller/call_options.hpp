@@ -1,0 +1,123 @@
+// What a program says about a call when it submits it. Layers such as jobs and publishing are built
+// from these options and from events, and never look at a call's state. Plain values; one thread.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "sdk/core/engine/common/events.hpp"
+#include "sdk/core/engine/common/timers.hpp"
+#include "sluice/base/result.hpp"
+
+namespace sluice::agentlib {
+
+// The destination of a call.
+struct Target {
+  Id id;
+  bool capability = false;  // The id names a capability rather than an agent.
+  bool all = false;         // The call goes to all replicas of the capability.
+};
+
+// What a call does when its receiver cannot take it at the moment.
+struct RetryPolicy {
+  // The pause after a busy answer starts at 10 ms, and doubles at most this often (up to 6).
+  std::uint32_t max_backoff_doublings = 6;
+  // If false, a request that its receiver returns unstarted fails with Failure::is_released.
+  bool resends_returned = true;
+  // If true, a call to a named agent whose handlers are occupied waits for an invitation, instead
+  // of retransmitting the message.
+  bool awaits_invitation = false;
+  // If set, a call to an agent that shuts down without a successor fails as busy with this text,
+  // instead of waiting for the agent's next process.
+  const char* shutdown_error = nullptr;
+};
+inline constexpr RetryPolicy kDefaultRetryPolicy;
+
+// How far a call has come.
+struct CallProgress {
+  enum class Stage : std::uint8_t {
+    kSearching,  // The call has no receiver. It returns to this stage for each retry.
+    kSending,    // A receiver is chosen, and may already have the message.
+    kAccepted,   // The receiver has confirmed the message.
+    kEnded,      // The event with the outcome is queued.
+  };
+  Stage stage = Stage::kSearching;
+  bool is_busy = false;  // The latest agent that answered had no capacity.
+  // The receiver or, during the search, the latest replica whose handlers were occupied.
+  std::optional<Id> replica = std::nullopt;
+
+  bool operator==(const CallProgress&) const = default;
+};
+
+// Receives the progress events of a call. They are not queued, so they are never out of date.
+class CallObserver {
+ public:
+  // Is called for every change, and sometimes without one. It must not call the engine.
+  virtual void on_progress(const CallProgress& progress) = 0;
+
+ protected:
+  ~CallObserver() = default;
+};
+
+// Whatever the plain pointers and spans refer to must outlive the call.
+struct CallOptions {
+  Target to;
+  Payload payload;
+  Payload compressed;       // If set, receivers that can decompress get this instead.
+  std::uint32_t flags = 0;  // a combination of sluice_flag values
+  std::uint16_t type = 0;   // the program's own message type
+  std::uint64_t deadline_ns = kNever;
+  std::uint64_t conversation = 0;  // If not 0, this is the routing key that selects the replica.
+  void* user = nullptr;            // is returned in the call's events
+  bool own = false;        // The events go to the library's queue; see Engine::take_event().
+  std::string expression;  // If set, the call waits until Engine::resolved() supplies `to.id`.
+  // For a call to one agent, this names the capability whose handler gets the message.
+  std::optional<Id> handler = std::nullopt;
+  std::optional<std::uint8_t> priority = std::nullopt;  // The default is the parent's, or normal.
+  std::uint64_t parent = 0;      // the unanswered request on whose behalf the call is made, or 0
+  std::uint64_t wait_ns = 0;     // how long to wait for an absent receiver, or 0 for the default
+  std::uint64_t silence_ns = 0;  // the idle timeout of both sides, or 0 for the default
+  bool is_member = false;        // This agent offers the capability itself, which errors mention.
+  bool is_post = false;          // The call produces no events.
+  // The name of `to` or `handler`, if that is a plain capability. A replica's pass must allow it.
+  std::shared_ptr<const std::string> capability = nullptr;
+  // The service of a named receiver, and the MCP tool. Both only label the call's statistics.
+  std::shared_ptr<const std::string> service = nullptr;
+  std::shared_ptr<const std::string> tool = nullptr;
+  // The default is the parent's context. The flag SLUICE_TRACE asks for the routers' own records.
+  std::optional<TraceContext> trace = std::nullopt;
+  bool is_counted = true;         // If false, the call is left out of the statistics.
+  bool has_fallback = false;      // The submitter will try another route if this one is unusable.
+  Fifo<Event>* events = nullptr;  // If set, this queue gets the events.
+  // The receiver delivers this one-way message only after the earlier ones from this agent.
+  bool is_ordered = false;
+  // An ordered payload can contain several messages, in the format of record_batch.hpp.
+  std::uint32_t batch_size = 1;
+  Bytes header_option = {};  // an encoded envelope option that travels with the first fragment
+  const RetryPolicy* retry = &kDefaultRetryPolicy;
+  CallObserver* observer = nullptr;
+};
+
+// Returns the options that address an agent, "@ADDRESS" or "*ADDRESS".
+Result<CallOptions> options_for(std::string_view destination);
+
+// Returns organisation/namespace/service of an agent's name, or null for an id.
+std::shared_ptr<const std::string> service_of(std::string_view agent);
+
+// The options of a post, which is a single datagram without acknowledgement.
+struct PostOptions {
+  std::uint64_t conversation = 0;  // If not 0, this is the routing key that selects the replica.
+  std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
+  std::uint32_t lifetime_ms = 0;  // If not 0, the post is dropped when it is older than this.
+  // These three name the destination in the statistics.
+  std::shared_ptr<const std::string> capability = nullptr;
+  std::shared_ptr<const std::string> service = nullptr;
+  std::string_view expression = {};
+  std::optional<TraceContext> trace = std::nullopt;  // It is left out if there is no room.
+  bool is_recorded = false;  // Routers record the post's path, as with SLUICE_TRACE.
+};
+
+}  // namespace sluice::agentlib

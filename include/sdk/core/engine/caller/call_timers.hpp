@@ -1,0 +1,59 @@
+// Computes what each call is waiting for and until when, and keeps one timer for each call. Time
+// during which this agent could not communicate does not count against the receiver. Has no clock;
+// one thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "sdk/core/engine/caller/call.hpp"
+#include "sdk/core/engine/transport/peer_transport.hpp"
+
+namespace sluice::agentlib {
+
+// The next time at which a call needs attention, and why.
+struct Deadline {
+  // If several causes are overdue, the first one in this list applies.
+  enum Cause : std::uint8_t {
+    kOrphaned,
+    kTimeLimit,
+    kRestarted,
+    kNotAccepted,
+    kRepeatOffer,
+    kLostContact,
+    kProbe,
+  };
+  Cause cause;
+  std::uint64_t due_ns;
+  std::uint64_t timer_ns;  // differs from `due_ns` for conditions that are checked periodically
+};
+
+class CallTimers {
+ public:
+  CallTimers(const EngineInputs& inputs, const Interruptions& interruptions) noexcept
+      : inputs_(inputs), interruptions_(interruptions) {}
+
+  // Sets the call's timer to the next deadline of its current state.
+  void set(Call& call, std::uint64_t now_ns);
+  void remove(Call& call) { timers_.remove(call); }
+  std::uint64_t next_ns() const noexcept { return timers_.next_ns(); }
+  // Returns a call whose timer has expired, or null.
+  Call* take_due(std::uint64_t now_ns) { return timers_.take_due(now_ns); }
+  // Returns which deadline of the call has passed, if any.
+  std::optional<Deadline::Cause> overdue(const Call& call, std::uint64_t now_ns) const noexcept;
+
+ private:
+  Deadline next_deadline(const Call& call, std::uint64_t now_ns) const noexcept;
+  // Returns `from_ns + wait_ns`, or a later time if the receiver could not answer for a while.
+  std::uint64_t extended_ns(const Call& call, std::uint64_t from_ns,
+                            std::uint64_t wait_ns) const noexcept;
+  // Return when a call fails that no agent accepts, or whose receiver routers report as missing.
+  std::uint64_t accept_ns(const Call& call) const noexcept;
+  std::uint64_t missing_until_ns(const Call& call) const noexcept;
+
+  const EngineInputs& inputs_;
+  const Interruptions& interruptions_;
+  Timers<Call> timers_;
+};
+
+}  // namespace sluice::agentlib

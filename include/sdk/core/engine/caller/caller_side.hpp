@@ -1,0 +1,71 @@
+// The engine's caller part, which makes this agent's calls: replica selection, retries, deadlines
+// and replies. It uses the transport, and knows nothing of the server part. Each class below uses
+// only those that are declared before it. Has no clock; one thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "sdk/core/engine/caller/call_recovery.hpp"
+#include "sdk/core/engine/caller/post_writer.hpp"
+#include "sdk/core/engine/caller/replica_selector.hpp"
+#include "sdk/core/engine/caller/reply_receiver.hpp"
+
+namespace sluice::agentlib {
+
+// A snapshot of what this agent knows about an agent that it calls.
+struct ReceiverStatus {
+  bool has_answered = false;
+  std::uint64_t heard_ns = 0;  // the time of its latest frame, or else of the first call to it
+  ReceiverQueue queue = {};
+  const Caller* identity = nullptr;  // It is null in plaintext, and valid until the next input.
+};
+
+class CallerSide {
+ public:
+  CallerSide(const EngineInputs& inputs, MemoryBudget& memory, Counters& tally,
+             CallCounts& call_counts, EventQueue& events, PeerTransport& transport,
+             const ReplicaAuthorizer& authorizer);
+
+  CallErrors& errors() noexcept { return errors_; }
+  CallStatistics& statistics() noexcept { return statistics_; }
+  PostWriter& posts() noexcept { return posts_; }
+  OfferSender& offers() noexcept { return offers_; }
+  Calls& calls() noexcept { return calls_; }
+  ReplicaSelector& selector() noexcept { return selector_; }
+  ReplyReceiver& replies() noexcept { return replies_; }
+  CallRecovery& recovery() noexcept { return recovery_; }
+  const Calls& calls() const noexcept { return calls_; }
+  const OfferSender& offers() const noexcept { return offers_; }
+
+  static ReceiverStatus status_of(const Peer& peer) {
+    return {peer.incarnation() != 0, peer.heard_ns(), callee_of(peer).queue, peer.identity().get()};
+  }
+  // Reads the state of the peer's queue from an acknowledgement frame.
+  static void note_queue(Peer& peer, const Frame& ack) {
+    callee_of(peer).queue = {ack.offset.get(), ack.size.get()};
+  }
+  // The peer is passing its name to a successor, for which new calls must wait.
+  static void note_successor(Peer& peer) { callee_of(peer).is_moving = true; }
+  // Forgets what the peer's previous process has said.
+  static void note_restart(Peer& peer) {
+    Callee& callee = callee_of(peer);
+    // Messages in flight keep their order. A probe finds out whether the new process supports that.
+    const bool keeps_order = callee.is_moving || callee.queue.keeps_order();
+    callee.is_moving = false;
+    callee.queue = {.room = keeps_order ? std::optional(1U) : std::nullopt};
+    peer.pending().probe |= keeps_order;
+  }
+
+ private:
+  CallErrors errors_;
+  CallStatistics statistics_;
+  PostWriter posts_;
+  OfferSender offers_;
+  Calls calls_;
+  ReplicaSelector selector_;
+  ReplyReceiver replies_;
+  CallRecovery recovery_;
+};
+
+}  // namespace sluice::agentlib

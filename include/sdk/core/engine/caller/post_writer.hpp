@@ -1,0 +1,32 @@
+// Builds plaintext posts, which are single datagrams without a frame, an acknowledgement or any
+// state. An encrypted post is a call instead. Has no clock; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+
+#include "sdk/core/engine/caller/call_options.hpp"
+#include "sdk/core/engine/transport/peer_transport.hpp"
+
+namespace sluice::agentlib {
+
+// Adds as much of the trace context to a complete datagram as fits into `room` bytes.
+void add_trace(FrameWriter& writer, Datagram& out, const TraceContext& trace, std::size_t room);
+
+class PostWriter {
+ public:
+  PostWriter(const EngineInputs& inputs, Counters& tally, PeerTransport& transport)
+      : inputs_(inputs), tally_(tally), transport_(transport) {}
+
+  // The payload must fit into one datagram.
+  Datagram post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
+                const PostOptions& options);
+
+ private:
+  const EngineInputs& inputs_;
+  Counters& tally_;
+  PeerTransport& transport_;
+  std::uint32_t sequence_ = 0;
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,168 @@
+#include "sdk/core/engine/caller/replica_selector.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/engine/common/tool_call.hpp"
+
+namespace sluice::agentlib {
+
+void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  Callee& callee = callee_of(peer);
+  const bool is_invitation = frame.size.get() == kInvitationSize;
+  callee.accepts_tools = frame.message_type.get() == tool_call::kRoutedType;
+  if (!is_invitation) callee.replica_tag = frame.offset.get();
+  Call* call = offers_.open().find(frame.transfer.get(), peer.id());
+  offers_.measure_distance(peer, call == nullptr && !is_invitation, now_ns);
+  if (call == nullptr && !is_invitation) calls_.bind_late(peer, frame.transfer.get(), now_ns);
+  if (call != nullptr && call->first_contact() != 0) return end_first_contact(peer, now_ns);
+  if (call != nullptr && !authorize(*call, peer)) return;
+  if (call != nullptr && call->is<FanOut>() && !call->offer()->is_direct)
+    calls_.add_child(*call, peer, now_ns);
+  const bool is_wanted = call != nullptr && !call->is<FanOut>() &&
+                         (!is_invitation || call->is<Connecting>() ||
+                          call->as<ReplicaSelection>()->accepts_invitation_of(peer.id()));
+  if (!is_wanted) {
+    if (is_invitation && !is_following_invitation(peer, frame.transfer.get()))
+      offers_.return_ticket(peer, frame.transfer.get());
+    return;
+  }
+  if (auto* selection = call->as<ReplicaSelection>();
+      selection != nullptr && !is_invitation && selection->avoids(peer.incarnation()) &&
+      now_ns < call->attempts.started_ns + OfferSender::kMaxOfferNs +
+                   2 * inputs_.router.cluster_round_trip_ns) {
+    selection->unanswered = 0;
+    return;
+  }
+  const Offer& offer = *call->offer();
+  if (is_invitation) {
+    callee.followed_offer = offer.transfer;
+    callee.followed_call = call->id;
+  }
+  offers_.note_accepted(*call, peer, is_invitation, now_ns);
+  offer.is_direct && !is_invitation ? calls_.bind(*call, peer, offer.transfer, now_ns)
+                                    : calls_.choose(*call, peer, now_ns);
+}
+
+// Whether a call is on its way for this invitation, which has come again. If its ticket were
+// returned, the member would invite the next request, and this one would take that place.
+bool ReplicaSelector::is_following_invitation(const Peer& peer, std::uint64_t offer) const {
+  const Callee& callee = callee_of(peer);
+  const Call* call = offer == callee.followed_offer ? calls_.find(callee.followed_call) : nullptr;
+  return call != nullptr && call->peer() == &peer;
+}
+
+bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  // A whole request that is rejected late has not used up one of its two attempts.
+  if (Call* late = offers_.open().find_superseded(frame.transfer.get()))
+    late->attempts.may_have_run = false;
+  Call* call = offers_.open().find(frame.transfer.get(), peer.id());
+  if (call == nullptr) return false;
+  if (!authorize(*call, peer)) return true;
+  const bool is_busy = frame.extra.get() == std::to_underlying(RefuseReason::kBusy);
+  auto* fan_out = call->as<FanOut>();
+  if (fan_out == nullptr) {
+    is_busy ? take_busy(*call, peer, frame, now_ns)
+            : calls_.fail(*call, errors_.refusal_of(*call, frame), now_ns);
+    return true;
+  }
+  if (is_busy && frame.message_type.get() == busy_type::kLeaving) return true;
+  if (is_busy && !fan_out->is_direct) {
+    calls_.add_child(*call, peer, now_ns);  // The child call waits for room.
+    return true;
+  }
+  FanOut::Reply& reply = fan_out->reply_of(peer.id());
+  if (reply.has_ended || reply.next_part != 0 || reply.child != 0) return true;
+  Failure failure = errors_.refusal_of(*call, frame);
+  reply.reason = failure.reason;
+  reply.problem = std::move(failure.text);
+  return true;
+}
+
+// A member has refused the offer as busy.
+void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  Callee& callee = callee_of(peer);
+  if (call.is_one_way_by_name() && frame.announces_successor()) {
+    callee.is_moving = true;
+  } else if ((call.options.handler || call.options.retry->shutdown_error != nullptr) &&
+             frame.message_type.get() == busy_type::kLeaving) {
+    return calls_.fail_at_shutdown(call, now_ns);
+  }
+  // An agent that is leaving may be gone when a message arrives, so first contact stays open.
+  if (frame.message_type.get() == busy_type::kLeaving && !callee.is_moving)
+    callee.has_first_calls = false;
+  call.attempts.was_busy = true;
+  call.offer()->unanswered = 0;
+  call.offer()->may_have_arrived = false;
+  const std::uint32_t max_doublings = call.options.retry->max_backoff_doublings;
+  call.offer()->due_ns =
+      now_ns + limits::busy_wait_ns(std::min(call.attempts.rejections++, max_doublings));
+  if (frame.size.get() == kAtWorkSize) {
+    // The call waits for its turn, as it would in the member's queue, or for a successor.
+    call.attempts.started_ns = now_ns;
+    call.attempts.missing_ns = 0;
+    call.attempts.free_rejections =
+        call.attempts.rejections;  // only failures may use up the members
+  }
+  auto* selection = call.as<ReplicaSelection>();
+  if (selection == nullptr || frame.message_type.get() != busy_type::kKeepsTurn)
+    return calls_.update(call, now_ns);
+  const bool has_seen_enough = selection->note_occupied(peer.id(), frame.next.get());
+  if (call.takes_turns()) return calls_.update(call, now_ns);
+  if (has_seen_enough) {
+    Peer* member = transport_.peers().find(selection->least_busy());
+    return calls_.choose(call, member != nullptr ? *member : peer, now_ns);
+  }
+  // Calls that offer in step would each meet the same member again and again.
+  selection->due_ns =
+      now_ns + (selection->are_all_stalled() ? offers_.open().random() % (2 * kNsPerMs) : 0);
+  calls_.update(call, now_ns);
+}
+
+// Sends the calls that were offered only to make first contact, in the order in which the
+// program made them.
+void ReplicaSelector::end_first_contact(Peer& peer, std::uint64_t now_ns) {
+  callee_of(peer).has_first_calls = false;
+  std::vector<Call*> calls = offers_.offered_to(peer.id());
+  std::erase_if(calls, [](const Call* call) { return call->first_contact() == 0; });
+  std::ranges::sort(calls, {}, &Call::first_contact);
+  for (Call* call : calls)
+    calls_.choose(*call, peer, now_ns);
+}
+
+// Routers choose only agents that may offer the capability, so any other has forged its address.
+bool ReplicaSelector::authorize(Call& call, const Peer& member) {
+  const auto& name = call.options.capability;
+  if (!name || authorizer_.may_serve(member.identity().get(), *name)) return true;
+  tally_.count(Counter::kRefusedMember);
+  ++call.attempts.rejections;
+  call.offer()->hindrance = {
+      "the agent that answered may not offer the capability; its pass or tenant does not allow it"};
+  return false;
+}
+
+// Routers tell of a new setting one agent after the other, so the other one gets a moment.
+void ReplicaSelector::take_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns) {
+  Call* call = offers_.open().find(frame.transfer.get(), from);
+  if (call == nullptr) return;
+  tally_.count(Counter::kRefusedMember);
+  ++call->attempts.rejections;
+  call->offer()->hindrance = {
+      .text =
+          "the other agent cannot seal (encrypt) calls, which this agent's tenant or pass requires",
+      .is_denial = true};
+  if (call->is<Connecting>() &&
+      now_ns >= call->attempts.started_ns + inputs_.router.plaintext_grace_ns())
+    calls_.fail(*call, errors_.timeout_of(*call), now_ns);
+}
+
+bool ReplicaSelector::note_hello(const Id& from, std::uint64_t offer, const char* problem) {
+  Peer* peer = transport_.peers().find(from);
+  if (peer != nullptr) peer->reset_echoes();  // it has this library
+  Call* call = offers_.open().find(offer, from);
+  if (call != nullptr) call->offer()->hindrance = {problem};
+  return peer != nullptr || call != nullptr;
+}
+
+}  // namespace sluice::agentlib

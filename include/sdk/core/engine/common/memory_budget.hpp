@@ -1,0 +1,48 @@
+// Accounts for the payload bytes that an agent holds, and decides whether more fit within
+// EngineOptions::max_memory. It must outlive the Counted objects that it returns. One thread.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <utility>
+
+#include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/options.hpp"
+
+namespace sluice::agentlib {
+
+// How many eighths of the budget may be in use after a message of this kind was accepted. What the
+// program is waiting for has the highest limit, because the program can free memory only after it
+// has arrived.
+enum class MemoryShare : std::uint8_t {
+  kUnread = 4,   // chunks of a stream that the program has not begun to read
+  kReading = 6,  // chunks after the one that the program reads next
+  kWhole = 7,    // whole messages, and everything that this agent sends
+  kAwaited = 8,  // the reply or chunk for which the program is waiting
+};
+
+class MemoryBudget {
+ public:
+  explicit MemoryBudget(const EngineOptions& options) noexcept : limit_(options.max_memory) {}
+
+  std::uint64_t used() const noexcept { return used_; }
+  std::uint64_t limit() const noexcept { return limit_; }
+  void add(std::uint64_t bytes) noexcept { used_ += bytes; }
+  void release(std::uint64_t bytes) noexcept { used_ -= bytes; }
+  // Counts the bytes for as long as the result exists.
+  Counted hold(std::uint64_t bytes) noexcept { return {used_, bytes}; }
+
+  // Returns whether `size` more bytes stay within the share, if `extra` bytes also count as used. A
+  // message that exceeds its share fits into an empty budget. One that exceeds the whole budget
+  // also passes, so that it is rejected as too large rather than retried.
+  bool fits(std::uint64_t size, MemoryShare share, std::uint64_t extra = 0) const noexcept {
+    return used_ + extra + size <= std::max(limit_ / 8 * std::to_underlying(share), size) ||
+           size > limit_;
+  }
+
+ private:
+  const std::uint64_t& limit_;
+  std::uint64_t used_ = 0;
+};
+
+}  // namespace sluice::agentlib

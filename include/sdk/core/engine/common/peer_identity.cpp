@@ -1,0 +1,29 @@
+#include "sdk/core/engine/common/peer_identity.hpp"
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "sluice/agent/pass.hpp"
+
+namespace sluice::agentlib {
+
+Caller::Caller(std::string its_name, std::string its_user,
+               std::shared_ptr<const agent::PassClaims> claims, bool is_readable,
+               std::uint64_t until_s)
+    : sluice_caller{},
+      name_(std::move(its_name)),
+      user_(std::move(its_user)),
+      pass_id_(agent::pass_id_text(claims->id)),
+      claims_(std::move(claims)),
+      until_s_(until_s),
+      limits_calls_(agent::limits_calls(*claims_)),
+      is_readable_(is_readable) {
+  name = name_.c_str();
+  service = claims_->service.c_str();
+  user = user_.empty() ? nullptr : user_.c_str();
+  pass_id = pass_id_.c_str();
+  tenant = claims_->tenant;
+}
+
+}  // namespace sluice::agentlib

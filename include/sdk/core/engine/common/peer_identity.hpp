@@ -1,0 +1,55 @@
+// The authenticated identity of the agent at the other end of an encrypted channel. A Caller never
+// changes, so any thread may read it.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+
+#include "sluice/agent.h"
+
+namespace sluice::agent {
+struct PassClaims;
+}
+
+namespace sluice::agentlib {
+
+// Implements the C API's sluice_caller. Each message from the channel shares ownership of it.
+class Caller : public sluice_caller, public std::enable_shared_from_this<Caller> {
+ public:
+  // `its_user` is empty unless the agent acts for a signed-in user.
+  Caller(std::string its_name, std::string its_user,
+         std::shared_ptr<const agent::PassClaims> claims, bool is_readable, std::uint64_t until_s);
+  Caller(const Caller&) = delete;
+  Caller& operator=(const Caller&) = delete;
+
+  const agent::PassClaims& claims() const noexcept { return *claims_; }
+  // Returns whether the agent's pass restricts what the agent may call.
+  bool limits_calls() const noexcept { return limits_calls_; }
+  // Returns the Unix time at which the channel expires.
+  std::uint64_t until_s() const noexcept { return until_s_; }
+  // Returns whether the channel authenticates payloads without encrypting them.
+  bool is_readable() const noexcept { return is_readable_; }
+
+ private:
+  std::string name_;
+  std::string user_;
+  std::string pass_id_;
+  std::shared_ptr<const agent::PassClaims> claims_;
+  std::uint64_t until_s_;
+  bool limits_calls_;
+  bool is_readable_;
+};
+
+// Decides which agents may receive this agent's calls.
+class ReplicaAuthorizer {
+ public:
+  // Returns whether the agent may serve the capability. `member` is null in plaintext.
+  virtual bool may_serve(const Caller* member, std::string_view capability) const = 0;
+
+ protected:
+  ~ReplicaAuthorizer() = default;
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,257 @@
+#include "sdk/core/engine/demultiplexer.hpp"
+
+#include <memory>
+#include <utility>
+
+namespace sluice::agentlib {
+
+bool Demultiplexer::take_datagram(Bytes datagram, std::uint64_t now_ns) {
+  const auto in = parse(datagram);
+  if (!in) {
+    ++tally_.protocol().malformed;
+    return true;
+  }
+  if (is_for_another(in->envelope, inputs_.options.self)) {
+    ++tally_.protocol().misaddressed;
+    return true;
+  }
+  switch (static_cast<MessageType>(in->envelope.type)) {
+    case MessageType::kData:
+      if (!has_frame(*in)) {
+        server_.posts().take_post(*in);
+      } else if (is_mirrored(in->envelope)) {
+        server_.posts().take_mirrored(*in);
+      } else {
+        take_frames(*in, now_ns);
+      }
+      return true;
+    case MessageType::kNotice:
+      take_notice(*in, now_ns);
+      return true;
+    case MessageType::kEchoReply:
+      take_echo_reply(in->envelope, now_ns);
+      return true;
+    default:
+      return false;
+  }
+}
+
+// A piece with more bytes than its message has the next frame behind these.
+void Demultiplexer::take_frames(Received in, std::uint64_t now_ns) {
+  for (std::uint32_t followers = 0;; ++followers) {
+    const Bytes all = in.payload;
+    const auto frame = load<Frame>(all.data());
+    const std::size_t own = sizeof frame + frame.size.get();
+    if (frame.kind() != FrameKind::kPiece || own >= all.size() ||
+        followers == FrameWriter::kMaxFollowers || !has_frame({in.envelope, all.subspan(own)}) ||
+        load<Frame>(all.data() + own).kind() != FrameKind::kPiece) {
+      return take_frame(in, now_ns);
+    }
+    in.payload = all.first(own);
+    take_frame(in, now_ns);
+    in.payload = all.subspan(own);
+  }
+}
+
+// This function and the next are inlined, because they run for every frame.
+[[gnu::always_inline]] inline Peer* Demultiplexer::identify_sender(const Received& in,
+                                                                   const Frame& frame,
+                                                                   std::uint64_t now_ns) {
+  if (is_superseded(frame)) {
+    if (transport_.believes_superseded(frame, now_ns) &&
+        lifecycle_.renew_incarnation(frame.transfer.get(), now_ns))
+      tally_.lose(Counter::kFileShared);
+    return nullptr;
+  }
+  Peer* peer = transport_.peers().find(in.envelope.source);
+  if (peer == nullptr || peer->incarnation() != frame.incarnation.get()) {
+    // A list may be the first frame of a replica that works on an offer to all.
+    const bool expects_list = caller_.offers().open().size() != 0;
+    peer = transport_.admit_sender(in.envelope, frame, expects_list, now_ns);
+    if (peer == nullptr) return nullptr;
+    if (peer->set_incarnation(frame.incarnation.get()))
+      lifecycle_.take_restart(*peer, frame, now_ns);
+  }
+  peer->note_frame(in.caller, now_ns);
+  const std::uint64_t own = inputs_.options.incarnation;
+  if (frame.heard.get() == static_cast<std::uint32_t>(own) || frame.heard.get() == 0) return peer;
+  // Agents of release 0.2.0 do not report that they know a later process, but it shows here.
+  if (peer->recognised_before(in.envelope.timestamp_ns.get()) &&
+      lifecycle_.renew_incarnation(own, now_ns))
+    tally_.lose(Counter::kFileShared);
+  (void)transport_.refuse_earlier(peer->id(), frame);  // That process may have handled the message.
+  return nullptr;
+}
+
+[[gnu::always_inline]] inline void Demultiplexer::take_acknowledgement(Peer& peer,
+                                                                       const Received& in,
+                                                                       const Frame& frame,
+                                                                       std::uint64_t now_ns) {
+  if (frame.kind() == FrameKind::kAck) CallerSide::note_queue(peer, frame);
+  PeerTransport::take_acknowledgement(peer, in.envelope, frame, now_ns, arrived_);
+  for (const auto& message : arrived_) {
+    if ((message->flags & frame_flag::kReply) == 0) {
+      caller_.calls().take_arrived(peer, *message, frame, now_ns);
+    } else if ((message->flags & frame_flag::kPart) != 0) {
+      server_.requests().take_arrived_chunk(peer, *message);
+    }
+  }
+  arrived_.clear();
+}
+
+void Demultiplexer::take_piece(Peer& peer, const Received& in, const Frame& frame,
+                               std::uint64_t now_ns) {
+  const bool has_records = frame.flags == frame_flag::kRecords;
+  const bool is_reply = (frame.flags & frame_flag::kReply) != 0;
+  const bool is_part = (frame.flags & frame_flag::kPart) != 0 && !has_records;
+  const bool is_first = (frame.flags & frame_flag::kMore) != 0;
+  if (!is_valid_fragment(in, frame) ||
+      ((frame.flags & frame_flag::kPost) != 0 && in.caller == nullptr) ||
+      (is_first && (is_reply || is_part)) || (is_part && !is_reply && frame.extra.get() == 0)) {
+    ++tally_.protocol().malformed;
+    return;
+  }
+  if (is_reply) return caller_.replies().take_piece(peer, in, frame, now_ns);
+  if (is_part) return server_.streams().take_piece(peer, in, frame, now_ns);
+  if (has_records) return server_.records().take_piece(peer, in, frame, now_ns);
+  server_.messages().take_piece(peer, in, frame, now_ns);
+}
+
+void Demultiplexer::take_frame(const Received& in, std::uint64_t now_ns) {
+  const auto frame = load<Frame>(in.payload.data());
+  Peer* peer = identify_sender(in, frame, now_ns);
+  if (peer == nullptr) return;
+  transport_.take_features(*peer, frame);
+  if (frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation))
+    take_acknowledgement(*peer, in, frame, now_ns);
+  switch (frame.kind()) {
+    case FrameKind::kPiece:
+      take_piece(*peer, in, frame, now_ns);
+      break;
+    case FrameKind::kOffer:
+      take_offer(*peer, in, frame, now_ns);
+      break;
+    case FrameKind::kAccept:
+      caller_.selector().take_accept(*peer, frame, now_ns);
+      break;
+    case FrameKind::kRefuse:
+      take_refusal(*peer, frame, now_ns);
+      break;
+    case FrameKind::kCancel:
+      PeerTransport::take_cancel(*peer, frame);
+      server_.admission().withdraw(peer->id(), frame.transfer.get());
+      server_.requests().cancel(*peer, frame.transfer.get());
+      break;
+    case FrameKind::kAtWork:
+      caller_.replies().take_list(*peer, in.payload.subspan(sizeof frame), now_ns);
+      break;
+    case FrameKind::kProbe:
+      peer->acks().send_now();
+      RequesterWatch::take_probe(*peer);
+      break;
+    case FrameKind::kAck:
+      break;
+  }
+  server_.records().deliver_ready(*peer);
+  caller_.selector().send_if_established(*peer, now_ns);
+  transport_.peers().schedule(*peer);
+}
+
+void Demultiplexer::take_offer(Peer& peer, const Received& in, const Frame& frame,
+                               std::uint64_t now_ns) {
+  server_.gatekeeper().take_offer(peer, in, frame, now_ns);
+  // Agents of release 0.2.0 only go on offering if they know a later process. Lost accepts look the
+  // same, so this agent acts on it only while a new incarnation ends nothing.
+  if (!peer.count_ignored_accept(now_ns)) return;
+  if (server_.handlers().waiting() != 0 || caller_.calls().size() != 0 || memory_.used() != 0)
+    return;
+  peer.reset_ignored_accepts();
+  (void)lifecycle_.renew_incarnation(inputs_.options.incarnation, now_ns);
+}
+
+void Demultiplexer::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  const std::uint32_t number = frame.extra.get();
+  if (number == 0 || number > kMaxRefuseReason) return;
+  const auto reason = static_cast<RefuseReason>(number);
+  if (reason == RefuseReason::kBusy && frame.announces_successor() && frame.transfer.get() == 0)
+    CallerSide::note_successor(peer);
+  // Without a packet number, the refusal concerns an offer of either agent.
+  if (frame.offset.get() == 0) {
+    if (!caller_.selector().take_refusal(peer, frame, now_ns) && reason == RefuseReason::kAbandoned)
+      server_.gatekeeper().take_returned_ticket(peer, frame.transfer.get());
+    return;
+  }
+  Outgoing* message = PeerTransport::take_refusal(peer, frame, now_ns);
+  if (message == nullptr || caller_.recovery().take_refusal(peer, *message, frame, now_ns)) return;
+  const std::unique_ptr<Outgoing> removed = peer.sender().remove(message);
+  if ((removed->flags & frame_flag::kReply) != 0)
+    server_.requests().cancel(peer, removed->transfer);
+}
+
+// Handles frames that cannot be decrypted. An agent accepts only one kind of them: the refusal
+// kNoKey, because agents without a common key have no other way to report this. To forge one, an
+// attacker must have seen a frame of this agent.
+bool Demultiplexer::take_unreadable(Bytes datagram, std::uint64_t now_ns) {
+  const auto in = parse(datagram);
+  if (!in || !has_frame(*in) || is_for_another(in->envelope, inputs_.options.self)) return false;
+  const auto frame = load<Frame>(in->payload.data());
+  if (frame.kind() == FrameKind::kPiece || frame.kind() == FrameKind::kOffer) {
+    if (!is_mirrored(in->envelope))
+      transport_.refusals().refuse(in->envelope.source, frame, RefuseReason::kNoKey);
+    return true;
+  }
+  const bool is_refusal =
+      frame.kind() == FrameKind::kRefuse &&
+      frame.extra.get() == std::to_underlying(RefuseReason::kNoKey) &&
+      frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation);
+  Peer* peer = is_refusal ? transport_.peers().find_or_add(in->envelope.source, now_ns) : nullptr;
+  if (peer == nullptr) return true;
+  take_refusal(*peer, frame, now_ns);
+  for (Frame further = frame;
+       const std::uint32_t packet : peer->sender().followers_of(frame.offset.get())) {
+    further.offset.set(packet);
+    take_refusal(*peer, further, now_ns);
+  }
+  transport_.peers().schedule(*peer);
+  return true;
+}
+
+void Demultiplexer::take_notice(const Received& in, std::uint64_t now_ns) {
+  if (in.payload.size() < kNoticePayloadBytes) return;
+  const auto about = load<Envelope>(in.payload.data());
+  if (about.source != inputs_.options.self ||
+      about.type != std::to_underlying(MessageType::kData) ||
+      about.message_type.get() != agent_frame::kMessageType) {
+    return;
+  }
+  const auto reason = static_cast<NoticeReason>(in.envelope.reason);
+  if (reason == NoticeReason::kTooBig) {
+    transport_.size_limit().take_too_big(about.header_bytes() + about.payload_length.get(), now_ns);
+  }
+  if (!names_receiver(about))
+    return caller_.recovery().take_capability_notice(about, reason, now_ns);
+  Peer* peer = transport_.peers().find(about.destination);
+  if (peer == nullptr) return;
+  if (about.sequence.get() == 0) {  // an offer or a probe to this peer
+    if (reason == NoticeReason::kUnknownDestination) peer->note_missing(now_ns);
+    if (reason == NoticeReason::kRateLimited) transport_.take_rate_limit(about, now_ns);
+    return caller_.recovery().take_offer_notice(about, reason, now_ns);
+  }
+  const auto take_packet = [&](std::uint32_t packet) {
+    if (const Outgoing* message = transport_.take_notice(*peer, packet, about, reason, now_ns))
+      caller_.recovery().take_piece_notice(*peer, *message, reason, now_ns);
+    transport_.peers().schedule(*peer);
+  };
+  take_packet(about.sequence.get());
+  for (const std::uint32_t packet : peer->sender().followers_of(about.sequence.get()))
+    take_packet(packet);
+}
+
+void Demultiplexer::take_echo_reply(const Envelope& envelope, std::uint64_t now_ns) {
+  Peer* peer = transport_.peers().find(envelope.source);
+  if (peer == nullptr) return;
+  caller_.offers().take_echo(*peer, envelope, now_ns);
+  if (peer->count_echo()) caller_.recovery().fail_unsupported(*peer, now_ns);
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,21 @@
+// Says how far the agent's orderly shutdown has come: it is serving, draining or drained. Shutdown
+// changes this state, and the rest of the server only reads it. Has no clock; one thread.
+#pragma once
+
+#include <cstdint>
+
+#include "sdk/core/engine/common/timers.hpp"
+
+namespace sluice::agentlib {
+
+struct DrainState {
+  std::uint64_t until_ns = kNever;        // Unfinished work is given up at this time.
+  std::uint64_t posts_until_ns = kNever;  // Posts that were in flight are accepted until then.
+  bool is_drained = false;                // All accepted messages are handled or given up.
+  bool has_successor = false;  // Another process takes over the name, and refusals say so.
+
+  // Returns whether the shutdown has begun. This stays true when the agent is drained.
+  bool is_draining() const noexcept { return until_ns != kNever; }
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,264 @@
+#include "sdk/core/engine/server/gatekeeper.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "sdk/core/engine/common/tool_call.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+Admission::Sender kind_of(const Peer& peer) noexcept {
+  if (peer.supports(agent_feature::kTurns)) return Admission::Sender::kTakesTurns;
+  return peer.supports(agent_feature::kReturns) ? Admission::Sender::kAsksAgain
+                                                : Admission::Sender::kGivesUp;
+}
+
+// Whether its sender waits for the handler. A message in parts is confirmed when it has been read.
+bool is_request(const Frame& frame) noexcept {
+  return (frame.flags & (frame_flag::kAnswerWanted | frame_flag::kMore)) != 0;
+}
+
+// Returns a denied_type, or 0 if the agent may accept this offer or piece.
+std::uint16_t denial_by(const Access& access, const Received& in, const Frame& frame) {
+  if (!tool_call::is_routed(frame)) return access.denial(in.caller, addressed(in.envelope));
+  const std::uint64_t server = access.tool_server_of(addressed(in.envelope));
+  return server != 0 ? access.denial(in.caller, server) : denied_type::kCallers;
+}
+
+void complete_accept(const AdmissionHistory& history, Frame& frame) noexcept {
+  if (history.routes_tools) frame.message_type.set(tool_call::kRoutedType);
+  if (history.may_run) frame.flags = frame_flag::kAgain;
+}
+
+}  // namespace
+
+// ---- Offers.
+
+void Gatekeeper::take_offer(Peer& peer, const Received& in, const Frame& frame,
+                            std::uint64_t now_ns) {
+  AdmissionHistory& history = requester_of(peer).history;
+  const std::uint32_t size = frame.size.get();
+  const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0;
+  if (ignores_broadcast(in.envelope, frame, now_ns)) return;
+  history.routes_tools |= tool_call::is_routed(frame);
+  if (const auto why = is_to_capability ? denial_by(access_, in, frame) : 0)
+    return transport_.refusals().deny(peer.id(), frame, static_cast<std::uint16_t>(why));
+  if (size > SLUICE_MAX_MESSAGE_BYTES || size > inputs_.options.max_memory) {
+    return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kTooLarge);
+  }
+  if (is_closed_to(peer, frame))
+    return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy,
+                                        Counter::kRefusedClosing, busy_type::kLeaving);
+  if (!handlers_.has_room_for_message(size) || !streams_.may_start(frame)) {
+    return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);
+  }
+  if ((is_to_capability || history.needs_free_slot) &&
+      (in.envelope.flags & message_flag::kAllMembers) == 0) {
+    const Admission::Verdict verdict = judge_offer(peer, in, frame, now_ns);
+    if (!Admission::takes(verdict)) return;
+    history.promises.add(verdict == Admission::Verdict::kMayWait, now_ns);
+  }
+  constexpr std::size_t kMost = 256;
+  if (peer.acks().accept_count() < kMost) peer.acks().add_accept(frame.transfer.get());
+  peer.acks().send_now();
+}
+
+Admission::Verdict Gatekeeper::judge_offer(Peer& peer, const Received& in, const Frame& frame,
+                                           std::uint64_t now_ns) {
+  AdmissionHistory& history = requester_of(peer).history;
+  const std::uint64_t transfer = frame.transfer.get();
+  const bool has_age = frame.next.get() != 0;
+  // A sender that follows no invitation would hold up the line again and again.
+  constexpr std::uint64_t kDeafNs = 3 * kNsPerSecond;
+  const bool is_deaf = history.invited_ns != 0 && now_ns >= history.invited_ns + kDeafNs &&
+                       kind_of(peer) == Admission::Sender::kTakesTurns;
+  const std::uint64_t age_ns = is_deaf   ? 0
+                               : has_age ? (frame.next.get() - 1) * kNsPerMs
+                                         : history.turned_away.age_ns(transfer, now_ns);
+  const OfferTicket ticket{
+      .from = peer.id(),
+      .transfer = transfer,
+      .turn = {now_ns - std::min(age_ns, now_ns), in.envelope.traffic_class()},
+      .answer_ns = std::max(history.answer_ns, peer.sender().path().round_trip_ns()),
+      .needs_free_slot = history.needs_free_slot};
+  const Admission::Verdict verdict =
+      admission_.judge({.ticket = ticket,
+                        .sent_to = addressed(in.envelope),
+                        .sender = kind_of(peer),
+                        .is_request = is_request(frame),
+                        .is_whole = frame.kind() == FrameKind::kPiece},
+                       now_ns);
+  if (verdict != Admission::Verdict::kRefuse) return verdict;
+  if (!has_age) history.turned_away.note(transfer, now_ns);
+  refuse_occupied(peer, frame, now_ns);
+  return verdict;
+}
+
+void Gatekeeper::refuse_occupied(const Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  transport_.refusals().refuse(
+      peer.id(), frame, RefuseReason::kBusy,
+      admission_.is_program_slow(now_ns) ? Counter::kRefusedStalled : Counter::kRefusedPlaces,
+      busy_type::kKeepsTurn);
+}
+
+void Gatekeeper::take_returned_ticket(Peer& peer, std::uint64_t transfer) {
+  requester_of(peer).history.invited_ns = 0;
+  admission_.withdraw(peer.id(), transfer);
+}
+
+void Gatekeeper::decide_run(Peer& peer, std::uint64_t sent_to, std::uint64_t now_ns) {
+  AdmissionHistory& history = requester_of(peer).history;
+  history.may_run = !drain_.is_draining() && !admission_.has_turns_open() &&
+                    admission_.wait(sent_to, now_ns) == Wait::kNone;
+  if (history.may_run) history.promises.add(false, now_ns);
+}
+
+// ---- Messages.
+
+bool Gatekeeper::admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
+  AdmissionHistory& history = requester_of(peer).history;
+  if (ignores_broadcast(in.envelope, frame, now_ns)) return false;
+  if (const std::uint16_t why = denial_by(access_, in, frame))
+    return transport_.refusals().deny(peer.id(), frame, why), false;
+  // Its sender may have asked another member since, so a late copy of a refused packet is refused.
+  const bool may_be_refused = now_ns < history.refused_until_ns && frame.packet.get() != 0 &&
+                              packets_between(frame.packet.get(), history.refused_packet) >= 0;
+  if (needs_free_slot(in)) history.needs_free_slot = true;
+  const bool is_closed = is_closed_to(peer, frame);
+  if (!may_be_refused && !is_closed && !history.needs_free_slot &&
+      !is_for_any_member(peer, in.envelope))
+    return true;
+  const bool has_begun = peer.incoming().has_begun(false, frame.transfer.get(), 0);
+  if (has_begun && history.needs_free_slot)
+    admission_.prolong(peer.id(), frame.transfer.get(), now_ns);
+  if (has_begun && !drain_.is_drained) return true;
+  if (is_closed) {
+    transport_.refusals().refuse(peer.id(), frame,
+                                 has_begun ? RefuseReason::kAbandoned : RefuseReason::kBusy,
+                                 Counter::kRefusedClosing, busy_type::kLeaving);
+    return false;
+  }
+  if (may_be_refused) {
+    transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedOther);
+    return false;
+  }
+  if ((frame.transfer.get() & kCallTransfer) != 0)
+    return Admission::takes(judge_offer(peer, in, frame, now_ns));
+  return admits_offered(peer, addressed(in.envelope), frame, now_ns);
+}
+
+// Only an invitation reserves a place, so a request whose offer was accepted is judged again.
+bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& frame,
+                                std::uint64_t now_ns) {
+  AdmissionHistory& history = requester_of(peer).history;
+  const bool may_wait = history.promises.keep(now_ns);
+  if (!is_request(frame)) return true;
+  const std::uint64_t invited_ns = std::exchange(history.invited_ns, 0);
+  if (invited_ns != 0 && now_ns < invited_ns + kNsPerSecond)
+    history.answer_ns = now_ns - invited_ns;
+  if (admission_.redeem(peer.id(), sent_to, frame.transfer.get(), now_ns)) return true;
+  const Wait wait = history.needs_free_slot && !admission_.can_start_now(sent_to)
+                        ? Wait::kLong
+                        : admission_.wait(sent_to, now_ns);
+  if (wait == Wait::kNone ||
+      (may_wait && (wait == Wait::kShort || kind_of(peer) == Admission::Sender::kGivesUp))) {
+    return true;
+  }
+  history.promises.add(false, now_ns);  // the piece may come again
+  refuse_occupied(peer, frame, now_ns);
+  return false;
+}
+
+void Gatekeeper::note_refused(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  AdmissionHistory& history = requester_of(peer).history;
+  constexpr std::uint64_t kTravelNs = 15 * kNsPerSecond;
+  const std::uint32_t packet = frame.packet.get();
+  if (packet == 0) return;
+  if (now_ns >= history.refused_until_ns || packets_between(history.refused_packet, packet) > 0) {
+    history.refused_packet = packet;
+  }
+  history.refused_until_ns = now_ns + kTravelNs;
+}
+
+// Calls::send_to() encodes this in the routing key.
+bool Gatekeeper::is_for_any_member(const Peer& peer, const Envelope& envelope) const noexcept {
+  if ((envelope.flags & message_flag::kCapability) != 0)
+    return (envelope.flags & message_flag::kAllMembers) == 0;
+  const std::uint64_t key = envelope.routing_key.get();
+  const bool names_member = peer.supports(agent_feature::kTurns) &&
+                            static_cast<std::uint8_t>(key) != inputs_.options.self.bytes.back();
+  return !names_member && key >> 8 != load<Big64>(inputs_.options.self.bytes.data()).get() >> 8;
+}
+
+// A draining agent still accepts the transfers for which an accepted record waits. Otherwise, that
+// record would pass them.
+bool Gatekeeper::is_closed_to(const Peer& peer, const Frame& frame) const {
+  if (!drain_.is_draining()) return drain_.has_successor && is_request(frame);
+  return drain_.is_drained || is_request(frame) ||
+         frame.transfer.get() >= requester_of(peer).early.last;
+}
+
+bool Gatekeeper::ignores_broadcast(const Envelope& envelope, const Frame& frame,
+                                   std::uint64_t now_ns) const noexcept {
+  if ((envelope.flags & message_flag::kAllMembers) == 0) return false;
+  const std::uint64_t began_ns = now_ns - std::min(now_ns, frame.next.get() * kNsPerMs);
+  return began_ns < inputs_.options.broadcasts_from_ns ||
+         began_ns > inputs_.options.broadcasts_until_ns;
+}
+
+// ---- Outgoing frames.
+
+bool Gatekeeper::write_invitation(Datagram& out, std::uint64_t now_ns) {
+  const auto ticket = admission_.take_invitation(now_ns);
+  Peer* peer = ticket ? transport_.peers().find(ticket->from) : nullptr;
+  if (!ticket || peer == nullptr) return false;
+  AdmissionHistory& history = requester_of(*peer).history;
+  if (history.invited_ns == 0) history.invited_ns = now_ns;
+  history.promises.add(false, now_ns);
+  transport_.writer().write_head(out, peer->id(), FrameKind::kAccept, peer, now_ns);
+  out.head.envelope.set_class_and_lifetime(ticket->turn.priority, 0);
+  out.head.frame.transfer.set(ticket->transfer);
+  out.head.frame.size.set(kInvitationSize);
+  complete_accept(history, out.head.frame);
+  return true;
+}
+
+void Gatekeeper::complete_control_frame(const Peer& peer, Datagram::Head& head,
+                                        std::uint64_t now_ns) {
+  const Requester& requester = requester_of(peer);
+  Frame& frame = head.frame;
+  if (frame.kind() == FrameKind::kAck) {
+    if ((inputs_.options.features & agent_feature::kShared) != 0) write_queue_state(frame, now_ns);
+    if (requester.history.may_run) frame.flags = frame_flag::kAgain;
+  } else if (frame.kind() == FrameKind::kAccept) {
+    complete_accept(requester.history, frame);
+    frame.offset.set(inputs_.options.replica_tag);
+  } else if (frame.kind() == FrameKind::kProbe && !requester.requests.empty() &&
+             head.envelope.type == std::to_underlying(MessageType::kData)) {
+    head.envelope.flags = message_flag::kNotify;  // Routers then report if the caller has ended.
+  }
+}
+
+void Gatekeeper::complete_refusal(Frame& frame) const noexcept {
+  if (frame.extra.get() != std::to_underlying(RefuseReason::kBusy)) return;
+  if (frame.message_type.get() == busy_type::kKeepsTurn) {
+    frame.size.set(kAtWorkSize);
+    frame.next.set(admission_.is_stalled() ? kStalledQueue
+                                           : static_cast<std::uint32_t>(handlers_.waiting()));
+  } else if (frame.message_type.get() == busy_type::kLeaving && drain_.has_successor) {
+    frame.size.set(kAtWorkSize);
+  }
+}
+
+// The room limits a publisher's window, and the backlog steers it to other members of a group.
+void Gatekeeper::write_queue_state(Frame& acknowledgement, std::uint64_t now_ns) noexcept {
+  const auto queued = static_cast<std::uint32_t>(handlers_.waiting());
+  const std::uint32_t limit = drain_.is_draining() ? 0 : inputs_.options.max_waiting;
+  acknowledgement.offset.set(std::min<std::uint32_t>(limit - std::min(limit, queued), UINT16_MAX) +
+                             1);
+  if (admission_.wait(load<Big64>(inputs_.options.self.bytes.data()).get(), now_ns) != Wait::kNone)
+    acknowledgement.size.set(admission_.is_stalled() ? kStalledQueue : queued);
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,49 @@
+// Turns the fragments of new messages into requests and one-way messages, and queues these for the
+// handlers. It delivers each transfer at most once. Has no clock; one thread.
+#pragma once
+
+#include <cstdint>
+#include <utility>
+
+#include "sdk/core/engine/server/gatekeeper.hpp"
+
+namespace sluice::agentlib {
+
+class MessageReceiver {
+ public:
+  MessageReceiver(Counters& tally, PeerTransport& transport, const Access& access,
+                  Admission& admission, Requests& requests, Handlers& handlers,
+                  StreamReceiver& streams, Gatekeeper& gatekeeper)
+      : tally_(tally),
+        transport_(transport),
+        access_(access),
+        admission_(admission),
+        requests_(requests),
+        handlers_(handlers),
+        streams_(streams),
+        gatekeeper_(gatekeeper) {}
+
+  // Handles a valid fragment of a whole message, or of a stream's first chunk.
+  void take_piece(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
+    if (MessagePtr message = assemble(peer, in, frame, now_ns))
+      deliver(peer, in, frame, std::move(message), now_ns);
+  }
+  // Acknowledges or refuses such a fragment. Returns the message that it completes, if any, without
+  // delivering that message.
+  MessagePtr assemble(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+
+ private:
+  void deliver(Peer& peer, const Received& in, const Frame& frame, MessagePtr&& message,
+               std::uint64_t now_ns);
+
+  Counters& tally_;
+  PeerTransport& transport_;
+  const Access& access_;
+  Admission& admission_;
+  Requests& requests_;
+  Handlers& handlers_;
+  StreamReceiver& streams_;
+  Gatekeeper& gatekeeper_;
+};
+
+}  // namespace sluice::agentlib

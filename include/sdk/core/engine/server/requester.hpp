@@ -1,0 +1,63 @@
+// What the server part knows about an agent that calls this one, grouped by the class that
+// maintains it. It lives as long as the transport's Peer. One thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/engine/common/by_transfer.hpp"
+#include "sdk/core/engine/server/intake.hpp"
+#include "sdk/core/engine/server/request.hpp"
+#include "sdk/core/engine/transport/peer.hpp"
+
+namespace sluice::agentlib {
+
+// The Gatekeeper's memory of its answers to the agent.
+struct AdmissionHistory {
+  Promises promises;
+  TurnedAway turned_away;
+  std::uint64_t invited_ns = 0;  // the time of the first unanswered invitation, or 0
+  std::uint64_t answer_ns = 0;   // how long the agent last needed to follow an invitation
+  // Until this time, late copies of the packets up to `refused_packet` are refused as well.
+  std::uint64_t refused_until_ns = 0;
+  std::uint32_t refused_packet = 0;
+  bool routes_tools = false;     // The agent has offered a routed tool call.
+  bool needs_free_slot = false;  // Its requests are accepted only if a handler can start at once.
+  bool may_run = false;          // Acknowledgements allow it to skip its next offer.
+};
+
+// The RequesterWatch's timers, and the list of open requests that it sends as a sign of life.
+struct Liveness {
+  std::uint64_t check_ns = kNever;  // the earliest Request::check_ns
+  std::uint64_t list_due_ns = kNever;
+  std::vector<std::uint64_t> list;  // transfer numbers in network byte order
+  std::size_t listed = 0;           // This many entries of the list were sent.
+  bool list_now = false;            // The list is sent in the peer's next turn.
+};
+
+// The RecordReceiver's queue of records that wait for earlier transfers of their publisher.
+struct EarlyRecords {
+  Fifo<std::pair<std::uint64_t, MessagePtr>> messages;  // in the order of their transfers
+  std::size_t records = 0;                              // Each record of a batch counts.
+  std::uint64_t bytes = 0;
+  std::uint64_t next = 0;         // All transfers before this one have ended.
+  std::uint64_t last = 0;         // the latest transfer of which a piece was accepted
+  std::uint64_t due_ns = kNever;  // when the wait ends
+};
+
+struct Requester final : PeerExtension {
+  static constexpr Slot kSlot = kServer;
+
+  ByTransfer<Request> requests;
+  AdmissionHistory history;
+  Liveness liveness;
+  EarlyRecords early;
+};
+
+inline Requester& requester_of(const Peer& peer) {
+  return peer.extension<Requester>();
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,68 @@
+// The engine's server part, which handles the calls to this agent: admission, access, handler
+// slots, replies and draining. It uses the transport, and knows nothing of the caller part. Each
+// class below uses only those that are declared before it. Has no clock; one thread.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "sdk/core/engine/server/post_receiver.hpp"
+#include "sdk/core/engine/server/requester_watch.hpp"
+#include "sdk/core/engine/server/shutdown.hpp"
+
+namespace sluice::agentlib {
+
+class ServerSide {
+ public:
+  ServerSide(const EngineInputs& inputs, MemoryBudget& memory, Counters& tally,
+             CallCounts& call_counts, EventQueue& events, PeerTransport& transport,
+             const Access& access, ChildCalls& child_calls);
+
+  Admission& admission() noexcept { return admission_; }
+  Requests& requests() noexcept { return requests_; }
+  Handlers& handlers() noexcept { return handlers_; }
+  StreamReceiver& streams() noexcept { return streams_; }
+  Gatekeeper& gatekeeper() noexcept { return gatekeeper_; }
+  RequesterWatch& watch() noexcept { return watch_; }
+  MessageReceiver& messages() noexcept { return messages_; }
+  PostReceiver& posts() noexcept { return posts_; }
+  RecordReceiver& records() noexcept { return records_; }
+  Shutdown& shutdown() noexcept { return shutdown_; }
+  const Admission& admission() const noexcept { return admission_; }
+  const Requests& requests() const noexcept { return requests_; }
+  const Handlers& handlers() const noexcept { return handlers_; }
+  const StreamReceiver& streams() const noexcept { return streams_; }
+  const Shutdown& shutdown() const noexcept { return shutdown_; }
+  const DrainState& drain_state() const noexcept { return drain_; }
+
+  static bool has_requests_of(const Peer& peer) { return !requester_of(peer).requests.empty(); }
+  // Returns when the server's next timer for this peer expires, or kNever.
+  static std::uint64_t next_ns(const Peer& peer) {
+    const Requester& requester = requester_of(peer);
+    return std::min(std::min(requester.liveness.list_due_ns, requester.liveness.check_ns),
+                    requester.early.due_ns);
+  }
+  // Delivers the records of the peer's previous process, and forgets that process's numbers.
+  void note_restart(Peer& peer) {
+    records_.deliver_all(peer);
+    Requester& requester = requester_of(peer);
+    requester.early = {};
+    requester.history.turned_away = {};
+    requester.history.refused_until_ns = 0;
+  }
+
+ private:
+  DrainState drain_;
+  Admission admission_;
+  Requests requests_;
+  Handlers handlers_;
+  StreamReceiver streams_;
+  Gatekeeper gatekeeper_;
+  RequesterWatch watch_;
+  MessageReceiver messages_;
+  PostReceiver posts_;
+  RecordReceiver records_;
+  Shutdown shutdown_;
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,102 @@
+#include "sdk/core/engine/server/shutdown.hpp"
+
+#include <algorithm>
+#include <string_view>
+#include <unordered_set>
+
+namespace sluice::agentlib {
+
+void Shutdown::drain(std::uint64_t posts_until_ns, std::uint64_t now_ns) {
+  drain_.posts_until_ns = std::min(drain_.posts_until_ns, posts_until_ns);
+  if (drain_.is_draining()) return;
+  admission_.close();
+  drain_.until_ns = now_ns + inputs_.options.close_timeout_ns;
+  check_ns_ = now_ns;
+}
+
+// A message that meets silence during the switch could not be sent again, because it may have run.
+// The agent therefore warns its peers first, and they send only offers until the successor answers.
+void Shutdown::hand_over(std::uint64_t now_ns) {
+  const std::uint64_t in_flight_ns = (50 * kNsPerMs) + (2 * inputs_.router.farthest_ns());
+  defer_requests(true);
+  drain(now_ns + in_flight_ns, now_ns);
+  for (Peer* peer : transport_.peers().all()) {
+    if (peer->incarnation() == 0 || peer->missing_ns() != 0) continue;
+    transport_.refusals().push({.to = peer->id(),
+                                .heard = static_cast<std::uint32_t>(peer->incarnation()),
+                                .reason = RefuseReason::kBusy,
+                                .type = busy_type::kLeaving});
+  }
+}
+
+void Shutdown::advance(std::uint64_t now_ns) {
+  constexpr std::uint64_t kLookNs = 5 * kNsPerMs;
+  const auto receives = [&](const Peer& peer) { return is_receiving(peer, now_ns); };
+  const bool has_work = handlers_.waiting() != 0 || now_ns < drain_.posts_until_ns ||
+                        transport_.peers().any_of(receives);
+  if (has_work && now_ns < drain_.until_ns) {
+    check_ns_ = now_ns + kLookNs;
+  } else {
+    end_drain();
+  }
+}
+
+void Shutdown::end_drain() {
+  constexpr std::string_view kText = "the other agent was closed before it began this request";
+  check_ns_ = kNever;
+  drain_.posts_until_ns = 0;
+  drain_.is_drained = true;
+  tally_.hurry();
+  for (Peer* peer : transport_.peers().all())
+    records_.deliver_all(*peer);
+  for (const MessagePtr& message : admission_.take_all())
+    if (handlers_.return_unfetched(*message, kText)) tally_.lose(Counter::kReturnedClosing);
+  requests_.for_each([&](Request& request) {
+    if (!request.is_fetched) {  // its parts were being joined
+      tally_.lose(Counter::kReturnedClosing);
+      return requests_.send_error(request, kText, error_type::kReturned);
+    }
+    tally_.lose(Counter::kDroppedUnanswered);
+    events_.push({.kind = SLUICE_EVENT_CANCELLED, .id = request.id});
+    requests_.release_children(request, true);
+    requests_.send_error(request, "the other agent was closed before it answered",
+                         error_type::kClosed);
+  });
+}
+
+bool Shutdown::has_requests() const {
+  const auto replies = [this](const Peer& peer) { return is_replying(peer, inputs_.now_ns); };
+  return requests_.size() != 0 || transport_.peers().any_of(replies);
+}
+
+bool Shutdown::has_traffic(const Peer& peer, std::uint64_t now_ns) {
+  // A message that follows an accepted offer must meet a refusal, not silence: only then does its
+  // sender know that it may ask another replica.
+  return requester_of(peer).history.promises.is_open(now_ns) || is_receiving(peer, now_ns) ||
+         is_replying(peer, now_ns);
+}
+
+// Whether a message has arrived in part, and its sender is alive.
+bool Shutdown::is_receiving(const Peer& peer, std::uint64_t now_ns) {
+  constexpr std::uint64_t kPausedNs = 2 * kNsPerSecond;
+  if (!requester_of(peer).early.messages.empty() && now_ns < peer.heard_ns() + kPausedNs)
+    return true;
+  return std::ranges::any_of(peer.incoming().partial(), [&](const Incoming& one) {
+    return !one.is_reply && now_ns < one.last_ns + kPausedNs;
+  });
+}
+
+// Whether a reply is on its way to an agent that is alive. One that ends in an error is not worth
+// waiting for: its reader may be slow.
+bool Shutdown::is_replying(const Peer& peer, std::uint64_t now_ns) {
+  constexpr std::uint64_t kSilentNs = 3 * kNsPerSecond;
+  if (now_ns >= peer.heard_ns() + kSilentNs) return false;
+  std::unordered_set<std::uint64_t> failed;
+  for (const auto& message : peer.sender().messages())
+    if ((message->flags & frame_flag::kError) != 0) failed.insert(message->transfer);
+  return std::ranges::any_of(peer.sender().messages(), [&](const auto& message) {
+    return (message->flags & frame_flag::kReply) != 0 && !failed.contains(message->transfer);
+  });
+}
+
+}  // namespace sluice::agentlib

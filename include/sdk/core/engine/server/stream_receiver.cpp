@@ -1,0 +1,190 @@
+#include "sdk/core/engine/server/stream_receiver.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <string_view>
+#include <utility>
+
+namespace sluice::agentlib {
+
+// Messages in parts that are joined here must leave room for each other to grow.
+bool StreamReceiver::may_start(const Frame& frame) const noexcept {
+  const bool is_joined = (frame.flags & frame_flag::kMore) != 0 && !inputs_.options.hands_out_parts;
+  return !is_joined || requests_.joiner().bytes() <= inputs_.options.max_memory / 4;
+}
+
+void StreamReceiver::start(Request& request, MessagePtr first) {
+  request.input = std::make_unique<Input>();
+  Input& input = *request.input;
+  input.next_part = 1;
+  first->flags |= SLUICE_PART;
+  if (inputs_.options.hands_out_parts) return admission_.add(std::move(first), inputs_.now_ns);
+  input.is_joined = true;
+  input.bytes = first->size;
+  requests_.joiner().add(first->size);
+  input.parts.push_back(std::move(first));
+}
+
+// Whether there is room for a part of which nothing has arrived yet.
+bool StreamReceiver::has_room_for(const Request& request, std::uint32_t part, std::uint32_t size) {
+  Input& input = *request.input;
+  const bool is_next = part == input.next_part;
+  if (part - input.next_part >= PartsIn::kMostAhead) return false;
+  if (!input.is_joined) {
+    const MemoryShare behind = input.is_read ? MemoryShare::kReading : MemoryShare::kUnread;
+    return input.takes_more(input.parts.size()) &&
+           memory_.fits(size, is_next && input.is_awaited ? MemoryShare::kAwaited : behind);
+  }
+  if (!is_next) return memory_.fits(size, MemoryShare::kUnread);
+  // Parts to be joined stay in memory until the message is complete. If they need too much of it,
+  // only one message may receive further parts, and the others wait until it has ended.
+  if (requests_.joiner().bytes() + size > inputs_.options.max_memory / 4) {
+    const Request* one = requests_.find(favoured_request_);
+    if (one == nullptr || !one->input) favoured_request_ = request.id;
+    if (favoured_request_ != request.id) return false;
+  }
+  return memory_.fits(size, MemoryShare::kWhole);
+}
+
+void StreamReceiver::take_piece(Peer& peer, const Received& in, const Frame& frame,
+                                std::uint64_t now_ns) {
+  const std::uint64_t transfer = frame.transfer.get();
+  const std::uint32_t part = frame.extra.get();
+  const std::uint32_t size = frame.size.get();
+  Request* request = requester_of(peer).requests.find(transfer);
+  if (request == nullptr || !request->input || request->input->has(part)) {
+    // The part is a repetition, or the program has already replied to the message. If the message
+    // was abandoned, there is no reply, so its sender must be informed.
+    if (peer.incoming().is_abandoned(transfer)) {
+      return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kAbandoned);
+    }
+    return peer.acks().add(frame, true, now_ns);
+  }
+  if (request->is_sealed && in.caller == nullptr &&
+      (inputs_.sealing.mode != Seal::kOff || access_.has_lists()))
+    return transport_.refusals().deny(peer.id(), frame, denied_type::kClear);
+  Input& input = *request->input;
+  const std::uint64_t most_joined =
+      std::min<std::uint64_t>(SLUICE_MAX_MESSAGE_BYTES, inputs_.options.max_memory / 8 * 3);
+  if (input.is_joined && input.bytes + size > most_joined) {
+    return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kTooLarge);
+  }
+  // A part of which a piece has arrived already occupies its memory, so its other pieces are never
+  // refused for lack of room.
+  if (!peer.incoming().has_begun(false, transfer, part) && !has_room_for(*request, part, size)) {
+    return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);
+  }
+  const auto fits_memory = [&] { return memory_.fits(size, MemoryShare::kAwaited); };
+  Assembled got = peer.incoming().add(in, frame, fits_memory, access_.has_lists(), now_ns);
+  if (got.refused != RefuseReason::kNone)
+    return transport_.refusals().refuse(peer.id(), frame, got.refused);
+  peer.acks().add(frame, true, now_ns);
+  if (!got.message) return;
+  got.message->id = request->id;
+  got.message->part = part;
+  got.message->flags = SLUICE_PART;
+  if ((frame.flags & frame_flag::kLastPart) != 0) got.message->flags |= SLUICE_LAST;
+  input.early.emplace_back(part, std::move(got.message));
+  deliver_chunks(*request);
+}
+
+void StreamReceiver::deliver_chunks(Request& request) {
+  Input& input = *request.input;
+  while (MessagePtr part = input.take_next()) {
+    input.has_ended = (part->flags & SLUICE_LAST) != 0;
+    input.is_awaited = false;
+    if (input.is_joined) {
+      input.bytes += part->size;
+      requests_.joiner().add(part->size);
+    }
+    input.parts.push_back(std::move(part));
+  }
+  if (input.is_joined && input.has_ended) return deliver_joined(request);
+  if (input.parts.empty() || !std::exchange(input.wants_parts, false)) return;
+  events_.push({.kind = SLUICE_EVENT_READABLE, .id = request.id});
+}
+
+void StreamReceiver::deliver_joined(Request& request) {
+  Input& input = *request.input;
+  const std::uint64_t id = request.id;
+  const Message& first = *input.parts.front();
+  const std::uint64_t sent_to = first.sent_to;
+  const std::uint64_t deadline_ns = first.deadline_ns;
+  const std::uint32_t type = first.type;
+  const Rank turn = first.turn;
+  MessagePtr whole =
+      input.bytes <= SLUICE_MAX_MESSAGE_BYTES ? requests_.joiner().join(input) : nullptr;
+  if (!whole) {
+    constexpr std::string_view kText = "the other agent cannot buffer the whole message";
+    tally_.count(Counter::kRefusedOther);
+    return requests_.send_error(request, kText, 0);
+  }
+  whole->sent_to = sent_to;
+  whole->deadline_ns = deadline_ns;
+  whole->type = type;
+  whole->priority = request.priority;
+  whole->trace = request.trace;
+  whole->turn = turn;
+  whole->part = 0;
+  whole->id = request.wants_reply ? id : 0;
+  whole->flags = request.wants_reply ? SLUICE_ANSWER_WANTED : 0;
+  requests_.close_input(*request.peer,
+                        request);  // its sender may have sent parts behind the last one
+  if (request.wants_reply) return admission_.add(std::move(whole), inputs_.now_ns);
+  requests_.send_reply(request, {}, frame_flag::kLastPart, 0);
+  handlers_.add_one_way(std::move(whole));
+}
+
+ReadOutcome StreamReceiver::read(std::uint64_t id, MessagePtr& part, bool notifies) {
+  Request* request = requests_.find(id);
+  if (request == nullptr || request->peer == nullptr) return ReadOutcome::kCancelled;
+  if (!request->input) return ReadOutcome::kEnd;
+  Input& input = *request->input;
+  input.is_read = true;
+  if (input.parts.empty()) {
+    if (input.has_ended) return ReadOutcome::kEnd;
+    input.wants_parts = notifies;
+    input.is_awaited = true;
+    return ReadOutcome::kNone;
+  }
+  part = std::move(input.parts.front());
+  input.parts.erase(input.parts.begin());
+  memory_.release(part->size);
+  if ((part->flags & SLUICE_LAST) != 0 && !request->wants_reply) {
+    Payload none;
+    (void)handlers_.reply(id, none, 0);  // informs the sender that the program has read all parts
+  }
+  return ReadOutcome::kPart;
+}
+
+bool StreamReceiver::is_readable(std::uint64_t id) const noexcept {
+  const Request* request = requests_.find(id);
+  return request == nullptr || request->peer == nullptr || !request->input ||
+         request->input->has_ended || !request->input->parts.empty();
+}
+
+bool StreamReceiver::join(MessagePtr& first) {
+  Request* request = requests_.find(first->id);
+  if (request == nullptr || request->peer == nullptr) {  // was cancelled meanwhile
+    requests_.release_slot(first->id);
+    first.reset();
+    return true;
+  }
+  Input* input = request->input.get();
+  if (input == nullptr || input->is_joined || input->next_part != input->parts.size() + 1) {
+    return false;
+  }
+  request->is_fetched = false;
+  admission_.leave(request->place, request->handled_bytes, inputs_.now_ns);
+  input->is_joined = true;
+  input->wants_parts = false;
+  memory_.add(first->size);
+  input->parts.insert(input->parts.begin(), std::move(first));
+  for (const MessagePtr& part : input->parts)
+    input->bytes += part->size;
+  requests_.joiner().add(input->bytes);
+  deliver_chunks(*request);
+  return true;
+}
+
+}  // namespace sluice::agentlib

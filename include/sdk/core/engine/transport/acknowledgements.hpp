@@ -1,0 +1,76 @@
+// Tracks what must be acknowledged to one peer, and when. Every frame to the peer acknowledges the
+// latest 64 packets. Offers have no packet number, so each is confirmed by an accept frame. Has no
+// clock; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <vector>
+
+#include "sdk/core/engine/common/fifo.hpp"
+#include "sdk/core/engine/common/timers.hpp"
+#include "sdk/core/engine/transport/path.hpp"
+#include "sdk/core/engine/transport/windows.hpp"
+#include "sluice/wire/frame.hpp"
+
+namespace sluice::agentlib {
+
+class Acknowledgements {
+ public:
+  // Records the frame's packet. Unless `is_urgent`, the acknowledgement waits briefly for a frame
+  // that can carry it.
+  void add(const Frame& frame, bool is_urgent, std::uint64_t now_ns);
+  // Records the packet of a cancel frame, and acknowledges it at once.
+  void add_cancel(const Frame& frame) noexcept {
+    if (frame.packet.get() != 0) packets_.add(frame.packet.get());
+    is_due_ = true;
+  }
+  void send_now() noexcept { is_due_ = true; }
+  bool is_due() const noexcept { return is_due_; }
+  // Returns when the delayed acknowledgement becomes due, or kNever if there is none.
+  std::uint64_t next_ns() const noexcept { return due_ns_; }
+  void advance(std::uint64_t now_ns) noexcept { is_due_ |= now_ns >= due_ns_; }
+  const PacketWindow& packets() const noexcept { return packets_; }
+  // Call this when a frame has carried packets().
+  void mark_sent() noexcept {
+    first_unacknowledged_ = 0;
+    if (!accepts_.empty()) return;
+    is_due_ = false;
+    due_ns_ = kNever;
+  }
+
+  // Packets that have left packets() unacknowledged overflow into frames of their own.
+  bool has_overflow() const noexcept { return !overflow_.empty(); }
+  PacketWindow pop_overflow() { return overflow_.pop(); }
+
+  // Queues an accept frame, which is sent when the acknowledgement is due.
+  void add_accept(std::uint64_t transfer) { accepts_.push_back(transfer); }
+  void remove_accept(std::uint64_t transfer) {
+    if (!accepts_.empty()) std::erase(accepts_, transfer);
+  }
+  void clear_accepts() noexcept { accepts_.clear(); }
+  std::size_t accept_count() const noexcept { return accepts_.size(); }
+  std::uint64_t pop_accept() noexcept {
+    const std::uint64_t transfer = accepts_.back();
+    accepts_.pop_back();
+    return transfer;
+  }
+
+  // Call this when the peer has restarted.
+  void forget_packets() {
+    packets_ = {};
+    overflow_.clear();
+  }
+
+ private:
+  void add_packet(std::uint32_t packet);
+
+  PacketWindow packets_;
+  Fifo<PacketWindow> overflow_;
+  std::vector<std::uint64_t> accepts_;
+  std::uint64_t due_ns_ = kNever;
+  std::uint32_t first_unacknowledged_ = 0;  // The packet number is 0 if all are acknowledged.
+  bool is_due_ = false;
+};
+
+}  // namespace sluice::agentlib

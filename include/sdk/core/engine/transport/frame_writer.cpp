@@ -1,0 +1,218 @@
+#include "sdk/core/engine/transport/frame_writer.hpp"
+
+#include <algorithm>
+#include <cstring>
+#include <optional>
+#include <span>
+#include <utility>
+
+namespace sluice::agentlib {
+
+bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
+  Acknowledgements& acks = peer.acks();
+  Peer::Pending& pending = peer.pending();
+  if (acks.has_overflow()) {  // These go first, or their packets would count as lost.
+    const bool has_newer = acks.is_due() || acks.next_ns() != kNever;
+    const PacketWindow packets = acks.pop_overflow();
+    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
+    out.head.frame.next.set(packets.next());
+    out.head.frame.map.set(packets.map());
+    if (has_newer) acks.send_now();
+  } else if (acks.is_due() && acks.accept_count() != 0) {
+    const std::uint64_t transfer = acks.pop_accept();
+    write_head(out, peer.id(), FrameKind::kAccept, &peer, now_ns);
+    out.head.frame.transfer.set(transfer);
+  } else if (pending.probe) {
+    pending.probe = false;
+    write_head(out, peer.id(), FrameKind::kProbe, &peer, now_ns);
+  } else if (const auto piece = next_piece(peer, now_ns)) {
+    write_piece(peer, *piece, out, now_ns);
+    if (peer.supports(agent_feature::kShared)) coalesce(peer, *piece, out, now_ns);
+  } else if (pending.echo) {
+    pending.echo = false;
+    write_head(out, peer.id(), FrameKind::kProbe, nullptr, now_ns);
+    if (peer.echo_ns() != 0) out.head.envelope.routing_key.set(peer.echo_ns());
+    out.head.envelope.type = std::to_underlying(MessageType::kEcho);
+    out.head.envelope.message_type.set(0);
+  } else if (pending.timeout || acks.is_due()) {
+    pending.timeout = false;
+    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
+  } else {
+    return false;
+  }
+  return true;
+}
+
+void FrameWriter::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
+                             std::uint64_t now_ns) {
+  out = Datagram{};
+  Envelope& e = out.head.envelope;
+  e.version_and_length = kVersionAndLength;
+  e.type = std::to_underlying(MessageType::kData);
+  e.set_class_and_lifetime(SLUICE_NORMAL_PRIORITY, 0);
+  e.hop_limit = 16;
+  e.payload_length.set(sizeof(Frame));
+  e.tenant.set(inputs_.options.tenant);
+  e.message_type.set(agent_frame::kMessageType);
+  e.destination = to;
+  e.source = inputs_.options.self;
+  e.routing_key = load<Big64>(to.bytes.data());
+  e.timestamp_ns.set(now_ns + inputs_.options.epoch_ns);
+  Frame& f = out.head.frame;
+  f.version_and_kind =
+      static_cast<std::uint8_t>(agent_frame::kVersion << 4 | std::to_underlying(kind));
+  f.incarnation.set(inputs_.options.incarnation);
+  f.credit.set(peers_.credit());
+  const std::uint32_t features =
+      inputs_.options.features |
+      inputs_.router.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
+      (peer == nullptr ? 0 : peer->requested_timeout_s() << agent_feature::kPatienceShift);
+  if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
+  if (peer == nullptr || peer->incarnation() == 0) f.map.set(features);
+  if (peer == nullptr) return;
+  f.next.set(peer->acks().packets().next());
+  if (peer->incarnation() != 0) f.map.set(peer->acks().packets().map());
+  f.heard.set(static_cast<std::uint32_t>(peer->incarnation()));
+  peer->acks().mark_sent();
+}
+
+void FrameWriter::write_refusal(const Refusal& refusal, Datagram& out, std::uint64_t now_ns) {
+  write_head(out, refusal.to, FrameKind::kRefuse, nullptr, now_ns);
+  Frame& f = out.head.frame;
+  f.heard.set(refusal.heard);
+  f.map.set(0);
+  f.transfer.set(refusal.transfer);
+  f.offset.set(refusal.packet);
+  f.message_type.set(refusal.type);
+  f.extra.set(std::to_underlying(refusal.reason));
+}
+
+[[gnu::always_inline]] inline std::optional<Sender::Piece> FrameWriter::next_piece(
+    Peer& peer, std::uint64_t now_ns) {
+  peer.pacing().is_waiting = now_ns < peer.pacing().next_ns;
+  if (peer.pacing().is_waiting) return std::nullopt;
+  auto piece = peer.sender().next(
+      size_limit_.piece_bytes(std::min(inputs_.router.jumbo_bytes, peer.jumbo_bytes())), now_ns);
+  if (piece && throttle_.is_on() && (piece->message->flags & frame_flag::kReply) == 0) {
+    throttle_.sent(peer.pacing().next_ns, now_ns);
+  }
+  size_limit_.note_path(peer.sender().size());
+  return piece;
+}
+
+void FrameWriter::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
+                              std::uint64_t now_ns) {
+  const Outgoing& message = *piece.message;
+  if (piece.is_repeated) tally_.count(Counter::kResent);
+  write_head(out, peer.id(), message.kind, &peer, now_ns);
+  out.body = fill_frame(peer, piece, out.head.frame, now_ns);
+  out.alone = !peer.sender().path().may_join();
+  Envelope& e = out.head.envelope;
+  e.set_class_and_lifetime(message.priority, 0);
+  e.flags = message_flag::kNotify;
+  if (message.payload.is_compressed()) e.flags |= message_flag::kCompressed;
+  e.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + out.body.size()));
+  e.sequence.set(piece.packet);
+  if (message.key != 0) e.routing_key.set(message.key);
+  if (piece.bytes.from != 0) return;
+  if (message.is_recorded) e.flags |= message_flag::kTrace;
+  if (message.option_bytes != 0)
+    message.source->write_options(insert_options(out, message.option_bytes));
+}
+
+// Writes the fields that concern the piece, and returns its bytes.
+Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f,
+                              std::uint64_t now_ns) {
+  const Outgoing& message = *piece.message;
+  f.flags = message.flags;
+  // The agent may have restarted with an older release.
+  if (!peer.supports(agent_feature::kRuns))
+    f.flags &= static_cast<std::uint8_t>(~frame_flag::kAgain);
+  if (!peer.identity()) f.flags &= static_cast<std::uint8_t>(~frame_flag::kPost);
+  f.message_type.set(message.type);
+  f.packet.set(piece.packet);
+  f.transfer.set(message.transfer);
+  f.offset.set(piece.bytes.from);
+  f.size.set(message.payload.size());
+  f.extra.set(message.part);
+  if (message.source != nullptr) message.source->complete_frame(f, piece.is_repeated, now_ns);
+  return message.payload.bytes().subspan(piece.bytes.from, piece.bytes.to - piece.bytes.from);
+}
+
+// The options lie between the envelope and the frame, so the frame and the payload are copied.
+std::span<std::byte> FrameWriter::insert_options(Datagram& out, std::size_t option_bytes) {
+  const std::size_t frame_bytes = out.head_bytes - kEnvelopeBytes;
+  const std::size_t bytes = option_bytes + frame_bytes + out.body.size();
+  std::byte* body = buffers_.emplace_back(make_block(bytes)).get();
+  std::memcpy(body + option_bytes, &out.head.frame, frame_bytes);
+  if (!out.body.empty())
+    std::memcpy(body + option_bytes + frame_bytes, out.body.data(), out.body.size());
+  out.head.envelope.version_and_length =
+      static_cast<std::uint8_t>(kVersionAndLength + option_bytes / kHeaderUnitBytes);
+  out.head_bytes = kEnvelopeBytes;
+  out.body = {body, bytes};
+  return {body, option_bytes};
+}
+
+// Each message has its own frame and packet number. The rules and rate limits of routers see only
+// the first one, so the router's terms must confirm that the tenant has neither.
+void FrameWriter::coalesce(Peer& peer, const Sender::Piece& first, Datagram& out,
+                           std::uint64_t now_ns) {
+  constexpr std::uint32_t kWorthAsking = 64;
+  // At a local port, pieces may be longer than the other host takes; nothing small should become
+  // so.
+  const std::uint32_t head = sizeof(Datagram::Head) + inputs_.options.sealed_bytes;
+  const std::uint32_t most = std::min(size_limit_.piece_bytes(inputs_.router.jumbo_bytes),
+                                      std::max(peer.jumbo_bytes(), PathSize::kEthernet) - head);
+  auto used = static_cast<std::uint32_t>(out.body.size());
+  if (!peer.sender().has_follower(first, used, most, now_ns)) return;
+  const bool may_share = now_ns < inputs_.router.shares_until_ns;
+  if (may_share || ++missed_chances_ % kWorthAsking == 0) needs_terms_ = true;
+  if (!may_share) return;
+  std::byte* body = buffers_.emplace_back(make_block(most)).get();
+  if (used != 0) std::memcpy(body, out.body.data(), used);
+  std::uint32_t followers = 0;
+  do {
+    const std::optional<Sender::Piece> piece = peer.sender().next(most, now_ns);
+    if (!piece) break;
+    Frame frame = out.head.frame;
+    const Bytes bytes = fill_frame(peer, *piece, frame, now_ns);
+    store(body + used, frame);
+    if (!bytes.empty()) std::memcpy(body + used + sizeof frame, bytes.data(), bytes.size());
+    used += static_cast<std::uint32_t>(sizeof frame + bytes.size());
+  } while (++followers < kMaxFollowers && peer.sender().has_follower(first, used, most, now_ns));
+  peer.sender().note_shared(followers, used);
+  out.body = {body, used};
+  out.head.envelope.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + used));
+}
+
+Datagram::Head FrameWriter::head_for(const Id& to, FrameKind kind, std::uint64_t now_ns) {
+  Datagram out;
+  write_head(out, to, kind, nullptr, now_ns);
+  return out.head;
+}
+
+Datagram FrameWriter::echo(const Id& router, std::uint64_t now_ns) {
+  Datagram out;
+  write_head(out, router, FrameKind::kProbe, nullptr, now_ns);
+  out.head_bytes = kEnvelopeBytes;
+  Envelope& e = out.head.envelope;
+  e.type = std::to_underlying(MessageType::kEcho);
+  e.flags = message_flag::kNotify;
+  e.payload_length.set(0);
+  e.routing_key.set(now_ns);
+  return out;
+}
+
+Datagram FrameWriter::load_report(std::uint8_t busy, std::uint64_t now_ns) {
+  Datagram out;
+  write_head(out, inputs_.options.self, FrameKind::kPiece, nullptr, now_ns);
+  out.head_bytes = kEnvelopeBytes;
+  Envelope& e = out.head.envelope;
+  e.type = std::to_underlying(MessageType::kLoad);
+  e.payload_length.set(0);
+  e.message_type.set(busy);
+  return out;
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,72 @@
+// Builds outgoing datagrams: the common header, control frames, and the fragments that the windows
+// and the pacing allow. Small messages to one peer can share a datagram. Has no clock; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/engine/transport/datagram_limit.hpp"
+#include "sdk/core/engine/transport/peer_table.hpp"
+#include "sdk/core/engine/transport/refusals.hpp"
+#include "sdk/core/engine/transport/throttle.hpp"
+
+namespace sluice::agentlib {
+
+class FrameWriter {
+ public:
+  // At most this many frames follow the first one in a datagram.
+  static constexpr std::uint32_t kMaxFollowers = 31;
+
+  FrameWriter(const EngineInputs& inputs, Counters& tally, const PeerTable& peers,
+              DatagramLimit& size_limit, Throttle& throttle)
+      : inputs_(inputs),
+        tally_(tally),
+        peers_(peers),
+        size_limit_(size_limit),
+        throttle_(throttle) {}
+
+  // Writes the peer's next datagram. Returns false if it has nothing that may be sent now.
+  bool write_next(Peer& peer, Datagram& out, std::uint64_t now_ns);
+  // Starts a datagram. With a `peer`, the frame also acknowledges that peer's packets.
+  void write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer, std::uint64_t now_ns);
+  void write_refusal(const Refusal& refusal, Datagram& out, std::uint64_t now_ns);
+  // Makes room for header options in a complete datagram, and returns the bytes to be filled.
+  std::span<std::byte> insert_options(Datagram& out, std::size_t option_bytes);
+  // Frees the copies to which the bodies of earlier datagrams may point.
+  void release_buffers() noexcept { buffers_.clear(); }
+
+  // Returns the envelope and frame for a handshake message.
+  Datagram::Head head_for(const Id& to, FrameKind kind, std::uint64_t now_ns);
+  // Returns an echo request for a router, which also asks for its terms. The routing key is the
+  // time, which the reply repeats.
+  Datagram echo(const Id& router, std::uint64_t now_ns);
+  // Returns a datagram that tells the router how busy the agent is.
+  Datagram load_report(std::uint8_t busy, std::uint64_t now_ns);
+
+  // Notes that an optimisation depends on the router's terms (sluice/wire/terms.hpp).
+  void request_terms() noexcept { needs_terms_ = true; }
+  // Returns whether the terms were requested since the last call, so that the driver renews them.
+  bool take_terms_request() noexcept { return std::exchange(needs_terms_, false); }
+
+ private:
+  std::optional<Sender::Piece> next_piece(Peer& peer, std::uint64_t now_ns);
+  void write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out, std::uint64_t now_ns);
+  static Bytes fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f, std::uint64_t now_ns);
+  // Appends further small messages to the datagram that contains `first`.
+  void coalesce(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns);
+
+  const EngineInputs& inputs_;
+  Counters& tally_;
+  const PeerTable& peers_;
+  DatagramLimit& size_limit_;
+  Throttle& throttle_;
+  std::vector<Block> buffers_;
+  std::uint32_t missed_chances_ = 0;  // How often the terms have prevented coalescing.
+  bool needs_terms_ = false;
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,179 @@
+// The transport's connection to one other agent: which process it is, what it supports, and the
+// messages in both directions. After a change that may produce a datagram or move a timer, call
+// PeerTable::schedule(). Has no clock; one thread.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <memory>
+
+#include "sdk/core/engine/common/limits.hpp"
+#include "sdk/core/engine/common/peer_identity.hpp"
+#include "sdk/core/engine/transport/acknowledgements.hpp"
+#include "sdk/core/engine/transport/reassembler.hpp"
+#include "sdk/core/engine/transport/sender.hpp"
+
+namespace sluice::agentlib {
+
+// The base of what a higher layer stores for each peer. The transport only owns it.
+class PeerExtension {
+ public:
+  enum Slot : std::uint8_t { kCaller, kServer, kSlotCount };
+  virtual ~PeerExtension() = default;
+};
+
+class Peer {
+ public:
+  // The control frames that wait to be sent to the peer.
+  struct Pending {
+    bool probe = false;    // asks the peer's library for an acknowledgement
+    bool echo = false;     // asks for an echo, which programs without this library also send
+    bool timeout = false;  // announces requested_timeout_s()
+  };
+  // Spaces out the fragments to the peer.
+  struct Pacing {
+    std::uint64_t next_ns = 0;  // No fragment is sent before this time.
+    bool is_waiting = false;    // The peer's timer must fire at that time.
+  };
+
+  Peer(const Id& id, Sender&& sender, MemoryBudget& memory, std::uint64_t now_ns);
+  Peer(const Peer&) = delete;
+  Peer& operator=(const Peer&) = delete;
+
+  const Id& id() const noexcept { return id_; }
+  Sender& sender() noexcept { return sender_; }
+  const Sender& sender() const noexcept { return sender_; }
+  Reassembler& incoming() noexcept { return incoming_; }
+  const Reassembler& incoming() const noexcept { return incoming_; }
+  Acknowledgements& acks() noexcept { return acks_; }
+  Pending& pending() noexcept { return pending_; }
+  Pacing& pacing() noexcept { return pacing_; }
+  // Returns a higher layer's state for this peer, and creates it on first use.
+  template <class State>
+  State& extension() const {
+    PeerExtension* state = extensions_[State::kSlot].get();
+    return state != nullptr ? static_cast<State&>(*state) : add_extension<State>();
+  }
+
+  // Returns who has sent the latest frame, or null if that frame was plaintext.
+  const std::shared_ptr<const Caller>& identity() const noexcept { return identity_; }
+  // Returns the number that identifies the peer's process, or 0 before its first frame.
+  std::uint64_t incarnation() const noexcept { return incarnation_; }
+  // Returns true if this replaces an earlier process, whose packets and features are forgotten.
+  bool set_incarnation(std::uint64_t incarnation);
+  // Returns when the latest frame arrived, or else when the peer was added.
+  std::uint64_t heard_ns() const noexcept { return heard_ns_; }
+  // Call this for each frame from the peer's current process.
+  void note_frame(const Caller* identity, std::uint64_t now_ns) {
+    heard_ns_ = now_ns;
+    missing_ns_ = 0;
+    echoes_ = 0;
+    if (identity_.get() != identity)
+      identity_ = identity == nullptr ? nullptr : identity->shared_from_this();
+  }
+  // Returns since when routers have reported the peer as unknown, or 0 if they have not.
+  std::uint64_t missing_ns() const noexcept { return missing_ns_; }
+  void note_missing(std::uint64_t now_ns) noexcept {
+    if (missing_ns_ == 0) missing_ns_ = now_ns;
+  }
+
+  // Reads a frame's feature word, which also contains the idle timeout that the peer asks for.
+  void take_features(std::uint32_t word) noexcept;
+  bool knows_features() const noexcept { return knows_features_; }
+  // `feature` is an agent_feature.
+  bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
+  // Returns the largest datagram between the peer and its router, or 0 without jumbo frames.
+  std::uint32_t jumbo_bytes() const noexcept {
+    return (features_ >> agent_feature::kJumboShift & 0xff) * agent_feature::kJumboUnit;
+  }
+  // Returns whether payloads to the peer may be compressed. Encrypted ones may not, because their
+  // length would reveal something about their content.
+  bool expands() const noexcept {
+    return supports(agent_feature::kCompression) && (!identity_ || identity_->is_readable());
+  }
+
+  // Returns for how long this agent tolerates the peer's silence, or 0 for the default.
+  std::uint64_t idle_timeout_ns() const noexcept { return idle_timeout_ns_; }
+  void extend_idle_timeout(std::uint64_t ns) noexcept {
+    idle_timeout_ns_ = std::max(idle_timeout_ns_, ns);
+  }
+  void reset_idle_timeout() noexcept { idle_timeout_ns_ = 0; }
+  // Returns for how long the peer is asked to tolerate this agent's silence, or 0 for the default.
+  std::uint32_t requested_timeout_s() const noexcept { return requested_timeout_s_; }
+  // Call this before sending a message whose sender tolerates this much silence.
+  void request_timeout(std::uint64_t silence_ns) noexcept;
+  // Returns for how long an incomplete message waits for its next fragment.
+  std::uint64_t reassembly_timeout_ns() const noexcept {
+    return std::max(30 * kNsPerSecond, idle_timeout_ns_);
+  }
+  // Returns whether so many retransmissions were unanswered that the peer counts as down.
+  bool is_unresponsive() const noexcept;
+  // Returns when the transport's next timer for this peer expires, or kNever.
+  std::uint64_t next_ns() const noexcept {
+    std::uint64_t due_ns = std::min(sender_.next_ns(), acks_.next_ns());
+    if (!incoming_.empty())
+      due_ns = std::min(due_ns, incoming_.stalest_ns() + reassembly_timeout_ns());
+    return pacing_.is_waiting ? std::min(due_ns, pacing_.next_ns) : due_ns;
+  }
+
+  // A peer that owes replies gets a share of the receive window, and is not forgotten.
+  void set_owes_replies(bool owes) noexcept { owes_replies_ = owes; }
+  bool owes_replies() const noexcept { return owes_replies_; }
+
+  // Sends an echo request to measure the round trip, unless one was sent recently.
+  void measure_with_echo(std::uint64_t now_ns) noexcept;
+  // Returns the time of that request, which the reply repeats, or 0 if there was none.
+  std::uint64_t echo_ns() const noexcept { return echo_ns_; }
+  // Counts an echo reply. Returns true if the peer has sent several but never a frame, which means
+  // that it does not use this library.
+  bool count_echo() noexcept { return incarnation_ == 0 && ++echoes_ >= 5; }
+  void reset_echoes() noexcept { echoes_ = 0; }
+
+  // Peers of release 0.2.0 do not report that they know a later process with this agent's name. The
+  // following functions infer it. Call this one for each frame that names this agent's process.
+  void note_recognition(std::uint64_t timestamp_ns) noexcept {
+    ignored_accepts_ = 0;
+    if (recognised_ns_ == 0) recognised_ns_ = timestamp_ns;
+  }
+  // Returns whether the peer knew this agent's process before that time on the peer's clock.
+  bool recognised_before(std::uint64_t timestamp_ns) const noexcept {
+    return recognised_ns_ != 0 && timestamp_ns > recognised_ns_;
+  }
+  // Call this after each offer. Returns true if the peer has ignored accept frames for long.
+  bool count_ignored_accept(std::uint64_t now_ns) noexcept;
+  void reset_ignored_accepts() noexcept { ignored_accepts_ = 0; }
+  // Call this when this agent takes a new incarnation. Abandons the incomplete messages.
+  void note_own_restart();
+
+ private:
+  template <class State>
+  [[gnu::noinline, gnu::cold]] State& add_extension() const {
+    extensions_[State::kSlot] = std::make_unique<State>();
+    return static_cast<State&>(*extensions_[State::kSlot]);
+  }
+
+  Id id_;
+  std::shared_ptr<const Caller> identity_;
+  mutable std::array<std::unique_ptr<PeerExtension>, PeerExtension::kSlotCount> extensions_;
+  std::uint64_t incarnation_ = 0;
+  std::uint64_t heard_ns_;
+  std::uint64_t missing_ns_ = 0;
+  std::uint64_t idle_timeout_ns_ = 0;
+  std::uint64_t echo_ns_ = 0;
+  std::uint64_t recognised_ns_ = 0;
+  std::uint64_t first_ignored_ns_ = 0;
+  std::uint32_t ignored_accepts_ = 0;
+  std::uint32_t features_ = 0;
+  std::uint32_t requested_timeout_s_ = 0;
+  std::uint8_t echoes_ = 0;
+  bool knows_features_ = false;
+  bool owes_replies_ = false;
+  Pending pending_;
+  Pacing pacing_;
+  Acknowledgements acks_;
+  Reassembler incoming_;
+  Sender sender_;
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,283 @@
+#include "sdk/core/engine/transport/peer_transport.hpp"
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "sluice/wire/options.hpp"
+
+namespace sluice::agentlib {
+namespace {
+
+// Routers also report congestion if too many messages wait for an agent that is missing. Without
+// acknowledgements the window does not slow a sender down: it would repeat at the pace of notices.
+bool is_quiet(const Peer& peer, std::uint64_t now_ns) noexcept {
+  return peer.incarnation() == 0 ||
+         now_ns >= peer.heard_ns() + 2 * peer.sender().path().round_trip_ns() + 10 * kNsPerMs;
+}
+
+}  // namespace
+
+PeerTransport::PeerTransport(EngineInputs& inputs, MemoryBudget& memory, Counters& tally)
+    : inputs_(inputs), tally_(tally), peers_(inputs, memory) {}
+
+// ---- Sending and timers.
+
+void PeerTransport::probe(const Id& agent, std::uint64_t now_ns) {
+  Peer* peer = peers_.find_or_add(agent, now_ns);
+  if (peer == nullptr) return;
+  peer->pending().probe = true;
+  peers_.schedule(*peer);
+}
+
+void PeerTransport::send_cancel(Peer& peer, std::uint64_t transfer) {
+  auto message = std::make_unique<Outgoing>();
+  message->kind = FrameKind::kCancel;
+  message->transfer = transfer;
+  peer.sender().add(std::move(message));
+  peers_.schedule(peer);
+}
+
+void PeerTransport::repeat_all() {
+  for (Peer* peer : peers_.all()) {
+    if (peer->sender().idle()) continue;
+    peer->sender().repeat_all();
+    peers_.schedule(*peer);
+  }
+}
+
+void PeerTransport::flush_acknowledgements() {
+  for (Peer* peer : peers_.all()) {
+    if (peer->acks().next_ns() == kNever) continue;
+    peer->acks().send_now();
+    peers_.schedule(*peer);
+  }
+}
+
+bool PeerTransport::advance(Peer& peer, std::uint64_t now_ns) {
+  peer.acks().advance(now_ns);
+  if (!peer.sender().advance(now_ns)) return false;
+  ++tally_.protocol().timeouts;
+  peer.pending().echo = peer.incarnation() == 0 && peer.sender().path().tries() >= 3;
+  return true;
+}
+
+std::vector<std::uint64_t> PeerTransport::drop_followups(Peer& peer) {
+  std::vector<std::uint64_t> in_parts;
+  for (std::size_t i = peer.sender().messages().size(); i-- > 0;) {
+    Outgoing* message = peer.sender().messages()[i].get();
+    if (message->source != nullptr) continue;
+    constexpr std::uint8_t kEnd = frame_flag::kReply | frame_flag::kLastPart;
+    if ((message->flags & kEnd) == kEnd) tally_.lose(Counter::kDroppedReply);
+    if (message->is_own_part()) in_parts.push_back(message->transfer);
+    peer.sender().remove(message);
+  }
+  return in_parts;
+}
+
+void PeerTransport::note_timer(std::uint64_t due_ns, std::uint64_t now_ns) noexcept {
+  constexpr std::uint64_t kSuspendedNs = 500 * kNsPerMs;
+  if (now_ns - due_ns < kSuspendedNs || due_ns <= 1) return;  // A Sender uses 1 for "at once".
+  interruptions_.suspended_for_ns = now_ns - due_ns;
+  interruptions_.resumed_ns = now_ns;
+}
+
+// ---- Receiving.
+
+Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame, bool expects_list,
+                                  std::uint64_t now_ns) {
+  Peer* peer = peers_.find(envelope.source);
+  const std::uint64_t incarnation = frame.incarnation.get();
+  const bool is_older = incarnation == 0 || (peer != nullptr && incarnation < peer->incarnation());
+  const bool is_late = is_stale(envelope, now_ns);
+  const bool is_answer =
+      frame.kind() == FrameKind::kRefuse &&
+      frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation);
+  if (is_older || (is_late && !is_answer)) {
+    ++tally_.protocol().stale;
+    if (is_older && !is_late && incarnation != 0) refuse_older(*peer, frame, now_ns);
+    if (!is_older && (frame.packet.get() != 0 ||
+                      (frame.kind() == FrameKind::kOffer && names_receiver(envelope))))
+      refusals_.refuse(envelope.source, frame, RefuseReason::kClock);
+    return nullptr;
+  }
+  if (peer != nullptr) return peer;
+  const bool is_list = frame.kind() == FrameKind::kAtWork;
+  if (frame.kind() == FrameKind::kAck || (is_list && !expects_list)) return nullptr;
+  return peers_.find_or_add(envelope.source, now_ns);
+}
+
+void PeerTransport::take_features(Peer& peer, const Frame& frame) const noexcept {
+  if (frame.heard.get() == 0) {
+    peer.take_features(static_cast<std::uint32_t>(frame.map.get()));
+  } else if (frame.kind() == FrameKind::kAck || frame.kind() == FrameKind::kAccept) {
+    peer.take_features(frame.extra.get());
+  } else if (!peer.knows_features() && inputs_.options.compresses &&
+             frame.kind() == FrameKind::kPiece) {
+    peer.pending().probe =
+        true;  // A quick reply has replaced the acknowledgement with the features.
+  }
+}
+
+void PeerTransport::take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
+                                         std::uint64_t now_ns, Sender::Arrived& arrived) {
+  peer.note_recognition(frame.heard.get() != 0 ? envelope.timestamp_ns.get() : 0);
+  peer.sender().path().set_credit(frame.credit.get());
+  peer.sender().acknowledge(frame.next.get(), frame.map.get(), now_ns, arrived);
+}
+
+Outgoing* PeerTransport::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  const auto reason = static_cast<RefuseReason>(frame.extra.get());
+  Sender& sender = peer.sender();
+  if (reason == RefuseReason::kRestarted) {
+    // The new process can read only the first frame of an encrypted datagram.
+    for (const std::uint32_t packet : sender.followers_of(frame.offset.get()))
+      (void)sender.deny(packet, false);
+  }
+  Outgoing* message = sender.deny(frame.offset.get(), false);
+  if (message == nullptr || reason == RefuseReason::kRestarted) return nullptr;
+  if (reason != RefuseReason::kBusy) return message;
+  if (message->source == nullptr) {
+    sender.hold_part(*message, now_ns);
+    return nullptr;
+  }
+  sender.hold(*message, limits::busy_wait_ns(sender.path().tries()), now_ns);
+  // The peer had begun nothing of the message, and now refuses all earlier packets, too.
+  if (frame.size.get() == kAtWorkSize && frame.offset.get() == message->last_packet) {
+    message->denied = message->sent;
+    message->packets = {};
+  }
+  return message;
+}
+
+void PeerTransport::take_cancel(Peer& peer, const Frame& frame) {
+  const std::uint64_t transfer = frame.transfer.get();
+  peer.acks().add_cancel(frame);
+  peer.incoming().drop_if(
+      [&](const Incoming& one) { return !one.is_reply && one.transfer == transfer; });
+  peer.incoming().finish(transfer);  // The cancelled message may still arrive.
+}
+
+Outgoing* PeerTransport::take_notice(Peer& peer, std::uint32_t packet, const Envelope& about,
+                                     NoticeReason reason, std::uint64_t now_ns) {
+  const bool is_limited = reason == NoticeReason::kRateLimited;
+  const bool congested = reason == NoticeReason::kCongested || is_limited;
+  Outgoing* message = peer.sender().deny(packet, congested);
+  if (message == nullptr) return nullptr;
+  if (is_unroutable(reason)) {
+    peer.sender().hold(*message, limits::kMissingNs / 2, now_ns);
+  } else if (is_limited && (message->flags & frame_flag::kReply) == 0) {
+    take_rate_limit(about, now_ns);  // replies are not throttled: they end calls that have begun
+  } else if ((reason != NoticeReason::kCongested || is_quiet(peer, now_ns)) &&
+             (reason != NoticeReason::kTooBig || size_limit_.is_exhausted())) {
+    peer.sender().hold_longer(*message, now_ns);
+  }
+  return message;
+}
+
+void PeerTransport::take_rate_limit(const Envelope& about, std::uint64_t now_ns) {
+  interruptions_.limited_ns = now_ns;
+  throttle_.dropped(about.timestamp_ns.get() - inputs_.options.epoch_ns, now_ns);
+}
+
+// ---- Incarnations. Agents ignore a process once they have heard of a later one with its name. If
+// the earlier process regains the registration, it learns of the later one from them, and takes a
+// still later incarnation.
+
+bool PeerTransport::is_stale(const Envelope& envelope, std::uint64_t now_ns) const noexcept {
+  // Each agent's clock may differ from the router's by 30 s, and a datagram may travel for 15 s.
+  // Peers are remembered for longer, so a replayed datagram is never handled again.
+  constexpr std::uint64_t kOldestNs = 75 * kNsPerSecond;
+  const std::uint64_t clock_ns = now_ns + inputs_.options.epoch_ns;
+  const std::uint64_t sent_ns = envelope.timestamp_ns.get();
+  return std::max(clock_ns, sent_ns) - std::min(clock_ns, sent_ns) > kOldestNs;
+}
+
+void PeerTransport::refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns) {
+  if (names_receiver(offer.envelope) && is_stale(offer.envelope, now_ns)) {
+    refusals_.refuse(offer.envelope.source, offer.frame, RefuseReason::kClock);
+  }
+}
+
+bool PeerTransport::refuse_earlier(const Id& from, const Frame& frame) {
+  const std::uint32_t heard = frame.heard.get();
+  if (heard == 0 || heard == static_cast<std::uint32_t>(inputs_.options.incarnation)) return false;
+  const bool wants_answer = frame.packet.get() != 0 || frame.kind() == FrameKind::kProbe ||
+                            frame.kind() == FrameKind::kAtWork;
+  if (wants_answer) refusals_.refuse(from, frame, RefuseReason::kRestarted);
+  return wants_answer;
+}
+
+// Answers a frame of an earlier start of the peer's program. Routers deliver the answer to the
+// program that has the registration, so only that one acts on it.
+void PeerTransport::refuse_older(Peer& peer, Frame frame, std::uint64_t now_ns) {
+  if (is_superseded(frame)) return;
+  if (frame.kind() == FrameKind::kRefuse && frame.offset.get() != 0 &&
+      frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation)) {
+    // No program has this packet, so its message can go to the new incarnation.
+    if (Outgoing* message = peer.sender().deny(frame.offset.get(), false)) {
+      peer.sender().hold_longer(*message, now_ns);
+      peers_.schedule(peer);
+    }
+  }
+  frame.transfer.set(peer.incarnation());
+  refusals_.refuse(peer.id(), frame, RefuseReason::kSuperseded);
+}
+
+bool PeerTransport::believes_superseded(const Frame& frame, std::uint64_t now_ns) const noexcept {
+  // The other program's clock may have been wrong, but no agent may use up the numbers.
+  constexpr std::uint64_t kDayNs = 86'400 * kNsPerSecond;
+  const std::uint64_t latest = incarnation_at(inputs_.options.epoch_ns + now_ns + kDayNs);
+  const std::uint64_t known = frame.transfer.get();
+  return frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation) &&
+         known > inputs_.options.incarnation && known <= latest;
+}
+
+bool PeerTransport::renew_incarnation(std::uint64_t known, bool has_calls,
+                                      std::uint64_t now_ns) noexcept {
+  // Any agent can claim to know a later process, and must not end the calls of others repeatedly.
+  constexpr std::uint64_t kPauseNs = 30 * kNsPerSecond;
+  if (renewed_ns_ != 0 && has_calls && now_ns < renewed_ns_ + kPauseNs) return false;
+  renewed_ns_ = now_ns;
+  inputs_.options.incarnation =
+      std::max(known + 1, incarnation_at(inputs_.options.epoch_ns + now_ns));
+  return true;
+}
+
+// ---- Encryption. The transport sees no keys, only who has sent a frame through a channel.
+
+void PeerTransport::set_seal(Seal seal) {
+  if (std::exchange(inputs_.sealing.mode, seal) == seal) return;
+  inputs_.options.features &= ~agent_feature::kSeals;
+  if (seal != Seal::kOff) inputs_.options.features |= agent_feature::kSeals;
+  inputs_.options.sealed_bytes = seal == Seal::kOff ? 0 : sizeof(SealOption);
+  for (Peer* peer : peers_.all()) {
+    peer->sender().set_head_bytes(sizeof(Datagram::Head) + inputs_.options.sealed_bytes);
+    if (peer->incarnation() == 0) continue;
+    peer->acks().send_now();  // which has the new features
+    peers_.schedule(*peer);
+  }
+}
+
+std::optional<bool> PeerTransport::peer_seals(const Id& agent) const noexcept {
+  const Peer* peer = peers_.find(agent);
+  if (peer == nullptr || !(peer->identity() || peer->knows_features())) return std::nullopt;
+  return peer->identity() || peer->supports(agent_feature::kSeals);
+}
+
+// Fragments must name the peer's process, or its next process would handle their retransmissions as
+// new messages.
+bool PeerTransport::is_established(const Peer& peer, std::uint64_t now_ns) const noexcept {
+  if (inputs_.sealing.mode == Seal::kOff) return peer.incarnation() != 0;
+  // The other agent must still have the channel when the piece arrives.
+  if (peer.identity()) {
+    return now_ns < peer.heard_ns() + limits::kForgetNs - 40 * kNsPerSecond &&
+           (inputs_.options.epoch_ns + now_ns) / kNsPerSecond + 1 < peer.identity()->until_s();
+  }
+  return inputs_.sealing.mode == Seal::kOffered && peer.knows_features() &&
+         !peer.supports(agent_feature::kSeals);
+}
+
+}  // namespace sluice::agentlib

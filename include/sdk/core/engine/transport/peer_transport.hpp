@@ -1,0 +1,120 @@
+// The engine's transport part, which delivers messages reliably between agents. It handles
+// acknowledgements, loss, windows, fragments and path size, but not what the messages mean. Its
+// functions return what the higher layers must act on. Has no clock; one thread.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/engine/transport/frame_writer.hpp"
+
+namespace sluice::agentlib {
+
+// When this agent was last unable to communicate, or 0 if never. That time does not count against
+// the timeouts of its peers.
+struct Interruptions {
+  std::uint64_t outage_ns = 0;         // No router answered.
+  std::uint64_t limited_ns = 0;        // A router dropped a datagram because of a rate limit.
+  std::uint64_t resumed_ns = 0;        // This process continued after it had been suspended.
+  std::uint64_t suspended_for_ns = 0;  // the length of that suspension
+};
+
+// Returns whether the frame reports a later process with its receiver's name.
+inline bool is_superseded(const Frame& frame) noexcept {
+  return frame.kind() == FrameKind::kRefuse &&
+         frame.extra.get() == std::to_underlying(RefuseReason::kSuperseded);
+}
+
+// Returns whether a router's notice says that there is no route to the receiver.
+constexpr bool is_unroutable(NoticeReason reason) noexcept {
+  return reason == NoticeReason::kUnknownDestination || reason == NoticeReason::kUnreachable;
+}
+
+class PeerTransport {
+ public:
+  // The transport updates the incarnation, the features and the encryption mode in `inputs`.
+  PeerTransport(EngineInputs& inputs, MemoryBudget& memory, Counters& tally);
+
+  PeerTable& peers() noexcept { return peers_; }
+  const PeerTable& peers() const noexcept { return peers_; }
+  FrameWriter& writer() noexcept { return writer_; }
+  Refusals& refusals() noexcept { return refusals_; }
+  DatagramLimit& size_limit() noexcept { return size_limit_; }
+  Throttle& throttle() noexcept { return throttle_; }
+  const Interruptions& interruptions() const noexcept { return interruptions_; }
+
+  // Asks an agent for an acknowledgement, which also states its features.
+  void probe(const Id& agent, std::uint64_t now_ns);
+  // Tells the peer reliably that the message or its reply is no longer wanted.
+  void send_cancel(Peer& peer, std::uint64_t transfer);
+  // Resends everything unacknowledged.
+  void repeat_all();
+  // Sends the delayed acknowledgements without waiting any longer.
+  void flush_acknowledgements();
+  // Runs the peer's loss and acknowledgement timers. Returns whether a retransmission timed out.
+  bool advance(Peer& peer, std::uint64_t now_ns);
+  // Drops the peer's outgoing replies, chunks and cancellations. Returns the transfers of this
+  // agent that have lost a chunk.
+  std::vector<std::uint64_t> drop_followups(Peer& peer);
+  void note_outage(std::uint64_t now_ns) noexcept { interruptions_.outage_ns = now_ns; }
+  // Call this when a timer fires. A very late one shows that the process was suspended.
+  void note_timer(std::uint64_t due_ns, std::uint64_t now_ns) noexcept;
+
+  // Checks a frame from an unknown process. Returns its peer, or null if the frame is to be
+  // ignored. `expects_list` allows a list of open requests as an agent's first frame.
+  Peer* admit_sender(const Envelope& envelope, const Frame& frame, bool expects_list,
+                     std::uint64_t now_ns);
+  // Reads the features that a frame states, or asks for them if they are needed.
+  void take_features(Peer& peer, const Frame& frame) const noexcept;
+  // Reads the acknowledgement in a frame that names this agent's process, and appends the messages
+  // that have now arrived completely.
+  static void take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
+                                   std::uint64_t now_ns, Sender::Arrived& arrived);
+  // Handles the refusal of a fragment. Returns its message if the sender must decide what follows.
+  static Outgoing* take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  // Acknowledges a cancellation, and drops the fragments of its message.
+  static void take_cancel(Peer& peer, const Frame& frame);
+  // Handles a router's notice that the packet in `about` was not delivered. Returns the packet's
+  // message, or null if that has ended.
+  Outgoing* take_notice(Peer& peer, std::uint32_t packet, const Envelope& about,
+                        NoticeReason reason, std::uint64_t now_ns);
+  // Slows the agent down, because a rate limit has dropped the datagram with this envelope.
+  void take_rate_limit(const Envelope& about, std::uint64_t now_ns);
+
+  // Returns whether the datagram's timestamp is so far off that it may be a replay.
+  bool is_stale(const Envelope& envelope, std::uint64_t now_ns) const noexcept;
+  // Rejects a stale offer to this agent's name.
+  void refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns);
+  // Refuses a frame that was sent to another process of this agent. Returns whether it did.
+  bool refuse_earlier(const Id& from, const Frame& frame);
+  // Returns whether a frame for which is_superseded() holds names a plausible later process.
+  bool believes_superseded(const Frame& frame, std::uint64_t now_ns) const noexcept;
+  // Takes an incarnation later than `known`. An agent with open calls does so only rarely, and
+  // otherwise returns false.
+  bool renew_incarnation(std::uint64_t known, bool has_calls, std::uint64_t now_ns) noexcept;
+
+  // Changes the encryption mode, and tells the peers.
+  void set_seal(Seal seal);
+  // Returns whether the agent can encrypt, or nullopt if its current process has not said so yet.
+  std::optional<bool> peer_seals(const Id& agent) const noexcept;
+  // Returns whether the peer's process and encryption are known, so that payloads may be sent.
+  bool is_established(const Peer& peer, std::uint64_t now_ns) const noexcept;
+
+ private:
+  // Tells an earlier process of the peer that it is superseded.
+  void refuse_older(Peer& peer, Frame frame, std::uint64_t now_ns);
+
+  EngineInputs& inputs_;
+  Counters& tally_;
+  PeerTable peers_;
+  Throttle throttle_;
+  DatagramLimit size_limit_{inputs_};
+  Refusals refusals_{tally_};
+  FrameWriter writer_{inputs_, tally_, peers_, size_limit_, throttle_};
+  Interruptions interruptions_;
+  std::uint64_t renewed_ns_ = 0;  // when the incarnation last changed
+};
+
+}  // namespace sluice::agentlib

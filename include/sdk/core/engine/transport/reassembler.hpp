@@ -1,0 +1,140 @@
+// Reassembles the messages of one peer from their fragments (pieces), and decompresses them. It
+// also remembers which transfers have ended, so that none is delivered twice. A message counts
+// against the memory budget from its first fragment on. Has no clock; one thread.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <vector>
+
+#include "sdk/core/engine/common/datagram.hpp"
+#include "sdk/core/engine/common/memory_budget.hpp"
+#include "sdk/core/engine/common/timers.hpp"
+#include "sdk/core/engine/transport/ranges.hpp"
+#include "sdk/core/engine/transport/windows.hpp"
+
+namespace sluice::agentlib {
+
+// A message, or a chunk of a stream, of which some fragments are still missing.
+struct Incoming {
+  std::uint64_t transfer = 0;
+  std::uint32_t part = 0;  // numbers the chunks of a stream from 0
+  bool is_reply = false;
+  MessagePtr message;
+  Ranges have;                // the bytes that have arrived
+  std::uint64_t last_ns = 0;  // when the latest fragment arrived
+};
+
+// The result of adding a fragment. If neither field is set, more fragments are needed.
+struct Assembled {
+  MessagePtr message;
+  RefuseReason refused = RefuseReason::kNone;
+};
+
+// Returns whether the fragment is shorter than its message. Such fragments are acknowledged at
+// once, because their sender waits for that, and a reply would come too late.
+inline bool is_fragmented(const Received& in, const Frame& frame) noexcept {
+  return frame.size.get() > in.payload.size() - sizeof frame;
+}
+
+// Returns whether the fragment lies within its message. Reassembler::add() relies on this.
+inline bool is_valid_fragment(const Received& in, const Frame& frame) noexcept {
+  const std::size_t bytes = in.payload.size() - sizeof frame;
+  const std::uint32_t size = frame.size.get();
+  return frame.offset.get() <= size && bytes <= size - frame.offset.get() &&
+         (bytes != 0 || size == 0) && frame.transfer.get() != 0;
+}
+
+class Reassembler {
+ public:
+  // `identity` is the peer's current identity, which is copied into each new message.
+  Reassembler(MemoryBudget& memory, const std::shared_ptr<const Caller>& identity) noexcept
+      : memory_(memory), identity_(identity) {}
+
+  // Adds a fragment. `has_room()` decides whether a new message may begin. With `rejects_mixed`, a
+  // message cannot have both encrypted and plaintext fragments.
+  template <class HasRoom>
+  Assembled add(const Received& in, const Frame& frame, const HasRoom& has_room, bool rejects_mixed,
+                std::uint64_t now_ns) {
+    for (Incoming& one : partial_) {
+      if (one.transfer == frame.transfer.get() && one.is_reply == is_reply(frame) &&
+          one.part == part_of(frame))
+        return extend(one, in, frame, rejects_mixed, now_ns);
+    }
+    return begin(in, frame, has_room(), now_ns);
+  }
+  // Returns whether some fragments of this message have arrived, but not all.
+  bool has_begun(bool of_reply, std::uint64_t transfer, std::uint32_t part) const noexcept {
+    return !empty() && std::ranges::any_of(partial_, [&](const Incoming& one) {
+      return one.is_reply == of_reply && one.transfer == transfer && one.part == part;
+    });
+  }
+  bool empty() const noexcept { return partial_.empty(); }
+  const std::vector<Incoming>& partial() const noexcept { return partial_; }
+  // Returns the earliest Incoming::last_ns, or kNever if no message is incomplete.
+  std::uint64_t stalest_ns() const noexcept;
+  // Frees the incomplete messages that match.
+  template <class Predicate>
+  void drop_if(const Predicate& matches) {
+    if (empty()) return;
+    std::erase_if(partial_, [&](const Incoming& one) {
+      if (!matches(one)) return false;
+      memory_.release(one.message->size);
+      return true;
+    });
+  }
+  // Frees the messages that have had no fragment for `timeout_ns`. Those that are not replies are
+  // abandoned, and their transfer numbers are returned.
+  std::vector<std::uint64_t> expire(std::uint64_t timeout_ns, std::uint64_t now_ns);
+
+  // Records that a transfer was delivered or cancelled, so that later copies are ignored.
+  void finish(std::uint64_t transfer) noexcept {
+    finished_[window_of(transfer)].add(transfer & ~kCallTransfer);
+  }
+  bool is_finished(std::uint64_t transfer) const noexcept {
+    return finished_[window_of(transfer)].has(transfer & ~kCallTransfer);
+  }
+  // Returns whether the transfer counts as finished only because it is too old to be remembered.
+  bool is_forgotten(std::uint64_t transfer) const noexcept {
+    return finished_[window_of(transfer)].has_left(transfer & ~kCallTransfer);
+  }
+  // Finishes a transfer that was not delivered. Its further fragments must be refused, because the
+  // sender would take their acknowledgement for delivery.
+  void abandon(std::uint64_t transfer);
+  bool is_abandoned(std::uint64_t transfer) const noexcept;
+  // Call this when the peer has restarted.
+  void forget_transfers() noexcept {
+    finished_ = {};
+    abandoned_.clear();
+  }
+
+ private:
+  static bool is_reply(const Frame& frame) noexcept {
+    return (frame.flags & frame_flag::kReply) != 0;
+  }
+  static bool starts_transfer(const Frame& frame) noexcept {
+    return (frame.flags & (frame_flag::kReply | frame_flag::kPart)) == 0;
+  }
+  static std::uint32_t part_of(const Frame& frame) noexcept {
+    return starts_transfer(frame) ? 0 : frame.extra.get();
+  }
+  // Transfers with the bit kCallTransfer have a number space of their own.
+  static std::size_t window_of(std::uint64_t transfer) noexcept {
+    return (transfer & kCallTransfer) != 0 ? 1 : 0;
+  }
+  Assembled begin(const Received& in, const Frame& frame, bool has_room, std::uint64_t now_ns);
+  Assembled extend(Incoming& incoming, const Received& in, const Frame& frame, bool rejects_mixed,
+                   std::uint64_t now_ns);
+  RefuseReason decompress(MessagePtr& message);
+
+  MemoryBudget& memory_;
+  const std::shared_ptr<const Caller>& identity_;
+  std::vector<Incoming> partial_;
+  std::array<TransferWindow, 2> finished_;
+  std::vector<std::uint64_t> abandoned_;
+};
+
+}  // namespace sluice::agentlib

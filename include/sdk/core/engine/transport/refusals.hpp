@@ -1,0 +1,45 @@
+// The refuse frames that wait to be sent. They need no Peer, and are sent only once: the other
+// agent's retransmission causes another one. One thread.
+#pragma once
+
+#include <cstdint>
+
+#include "sdk/core/engine/common/counters.hpp"
+#include "sdk/core/engine/common/fifo.hpp"
+#include "sluice/base/ids.hpp"
+#include "sluice/wire/frame.hpp"
+
+namespace sluice::agentlib {
+
+struct Refusal {
+  Id to;
+  std::uint64_t transfer = 0;
+  std::uint32_t heard = 0;   // the low half of the receiver's incarnation
+  std::uint32_t packet = 0;  // The number is 0 if an offer is refused.
+  RefuseReason reason = RefuseReason::kNone;
+  std::uint16_t type = 0;  // a busy_type or a denied_type
+};
+
+class Refusals {
+ public:
+  explicit Refusals(Counters& tally) : tally_(tally) {}
+
+  // Refuses a frame, and increments `counter`. A full queue drops the refusal, as a network might.
+  void refuse(const Id& to, const Frame& frame, RefuseReason reason, Counter counter,
+              std::uint16_t type = 0);
+  // Counts the refusal as kRefusedFull if the reason is kBusy, and otherwise as kRefusedOther.
+  void refuse(const Id& to, const Frame& frame, RefuseReason reason);
+  // Refuses a frame whose sender is not authorised. `why` is a denied_type.
+  void deny(const Id& to, const Frame& frame, std::uint16_t why);
+  // Adds a refusal without counting it, even if the queue is full.
+  void push(const Refusal& refusal) { queue_.push(refusal); }
+  bool is_full() const noexcept { return queue_.size() >= 1024; }
+  bool empty() const noexcept { return queue_.empty(); }
+  Refusal pop() { return queue_.pop(); }
+
+ private:
+  Counters& tally_;
+  Fifo<Refusal> queue_;
+};
+
+}  // namespace sluice::agentlib
