@@ -398,7 +398,7 @@ Status Participant::step(std::uint64_t deadline_ns) {
 
 void Participant::follow_routers(std::uint64_t now_ns) {
   finder_.look(driver_, now_ns);
-  const auto list = finder_.has_news() ? finder_.take_list(session_, now_ns) : std::nullopt;
+  const auto list = finder_.has_changes() ? finder_.take_list(session_, now_ns) : std::nullopt;
   if (!list) return;
   driver_.set_routers(*list, now_ns);
   if (auto ok = links_.set_routers(*list); !ok) driver_.warn(agentlib::failure_of(ok.error()));

@@ -148,7 +148,7 @@ void ClientAgent::supersede(ClientAgent& successor) {
 
 void ClientAgent::set_parallel(std::uint32_t count) {
   constexpr std::uint32_t kMost = 100'000;
-  engine().limit(agentlib::Places::kOthers, count);
+  engine().limit(agentlib::HandlerSlots::kOthers, count);
   most_waiting_ = std::min(count, kMost);
 }
 

@@ -25,7 +25,7 @@ bool has_name(const std::vector<std::string>& sorted, const std::string& name) {
 
 // For the engine. The empty name stands for all that has nothing of its own.
 std::uint64_t key_of(const std::string& capability) {
-  static_assert(agentlib::Places::kOthers == 0);
+  static_assert(agentlib::HandlerSlots::kOthers == 0);
   return capability.empty() ? 0 : load<Big64>(id_of_name(capability).bytes.data()).get();
 }
 

@@ -81,7 +81,7 @@ void Program::post(const Target& to) {
 }
 
 void Program::set_work(std::uint32_t places, std::function<std::uint64_t()> job_ns) {
-  driver_->engine().limit(Places::kOthers, places);
+  driver_->engine().limit(HandlerSlots::kOthers, places);
   job_ns_ = std::move(job_ns);
 }
 

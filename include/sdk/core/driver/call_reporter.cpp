@@ -23,11 +23,11 @@ void CallReporter::follow(std::uint64_t now_ns) {
   const Session::ReportTerms& terms = session_.report_terms();
   if (std::exchange(followed_, terms.replies) == terms.replies) return;
   // The last router may have counted this report, and the sums of routers are added.
-  if (std::exchange(router_, terms.router) != terms.router && tries_ != 0) go_on(now_ns);
+  if (std::exchange(router_, terms.router) != terms.router && tries_ != 0) pop_report(now_ns);
   if (!ticket_) set_interval(terms.interval_s * 1000);
   if (!ticket_ && tries_ <= 1) due_ns_ = now_ns;
   ticket_ = terms.ticket;
-  counts_.turn(ticket_.has_value());
+  counts_.set_enabled(ticket_.has_value());
   counts_.set_reveals_errors(terms.wants_error_texts);
   if (ticket_) return;
   waiting_.clear();
@@ -47,7 +47,7 @@ bool CallReporter::take_answer(const Envelope& envelope, std::uint64_t now_ns) {
   if (tries_ == 0 || envelope.sequence.get() != sequence_) return is_reported;
   if (is_reported) {
     set_interval(reply.wait_ms);
-    go_on(now_ns);
+    pop_report(now_ns);
   } else if (reply.state == HeartbeatState::kRegister && ticket_) {
     ticket_.reset();  // the reply to the registration says whether reports go on
     session_.renew(now_ns);
@@ -57,7 +57,7 @@ bool CallReporter::take_answer(const Envelope& envelope, std::uint64_t now_ns) {
   return true;
 }
 
-void CallReporter::go_on(std::uint64_t now_ns) {
+void CallReporter::pop_report(std::uint64_t now_ns) {
   waiting_.pop_back();
   tries_ = 0;
   due_ns_ = now_ns;
@@ -77,7 +77,7 @@ void CallReporter::write(std::uint32_t datagram_bytes, std::uint64_t now_ns) {
   waiting_.insert(waiting_.begin(), reports.rbegin(), reports.rend());
 }
 
-std::string CallReporter::first_datagram(std::uint32_t datagram_bytes, std::uint64_t now_ns) {
+std::string CallReporter::current_datagram(std::uint32_t datagram_bytes, std::uint64_t now_ns) {
   if (tries_++ == 0) {
     sequence_ = session_.new_question();
     number_ = static_cast<std::uint16_t>(number_ % kReportNumbers + 1);
@@ -100,13 +100,13 @@ std::optional<std::string> CallReporter::next(std::uint32_t datagram_bytes,
   // After two minutes or more. The path may be too narrow for it, and later ones must get a chance.
   constexpr std::uint32_t kMostTries = 30;
   if (now_ns < next_ns()) return std::nullopt;
-  if (tries_ >= kMostTries) go_on(now_ns);
+  if (tries_ >= kMostTries) pop_report(now_ns);
   if (waiting_.empty()) write(datagram_bytes, now_ns);
   if (waiting_.empty()) return std::nullopt;
   const std::uint64_t usual_ns =
       std::min((200 * kNsPerMs) << std::min(tries_, kBackOffSteps), wait_ns_);
   due_ns_ = now_ns + 2 * round_trip_ns + (finish_ns_ == kNever ? usual_ns : 30 * kNsPerMs);
-  return first_datagram(datagram_bytes, now_ns);
+  return current_datagram(datagram_bytes, now_ns);
 }
 
 bool CallReporter::finish(std::uint64_t round_trip_ns, std::uint64_t now_ns) {
@@ -123,8 +123,8 @@ std::vector<std::string> CallReporter::take_rest(std::uint32_t datagram_bytes,
   std::vector<std::string> datagrams;
   if (!ticket_) return datagrams;
   finish_ns_ = 0;
-  for (write(datagram_bytes, now_ns); !waiting_.empty(); go_on(0))
-    datagrams.push_back(first_datagram(datagram_bytes, now_ns));
+  for (write(datagram_bytes, now_ns); !waiting_.empty(); pop_report(0))
+    datagrams.push_back(current_datagram(datagram_bytes, now_ns));
   return datagrams;
 }
 

@@ -20,9 +20,9 @@ class CallReporter {
  public:
   CallReporter(Engine& engine, Session& session, std::uint64_t seed);
 
-  // Call this after each input for the session.
+  // Adopts the router's latest terms for reports. Call this after each input for the session.
   void follow(std::uint64_t now_ns);
-  // Returns whether this answer of the type heartbeat-reply is about a report.
+  // Handles a heartbeat reply. Returns false if the reply does not concern a report.
   bool take_answer(const Envelope& envelope, std::uint64_t now_ns);
 
   std::uint64_t next_ns() const noexcept {
@@ -33,8 +33,8 @@ class CallReporter {
     return std::min(counts_.first_ns() + wait_ns_,
                     failed_ns == kNever || had_failures_ ? kNever : failed_ns + wait_ns_ / 5);
   }
-  // Call this while the router answers nothing, which is no reason to give a report up.
-  void excuse_silence() noexcept { tries_ = std::min(tries_, kBackOffSteps); }
+  // Keeps the current report below its retry limit. Call this while the router answers nothing.
+  void extend_retries() noexcept { tries_ = std::min(tries_, kBackOffSteps); }
   // Returns the datagram to send now, if any.
   std::optional<std::string> next(std::uint32_t datagram_bytes, std::uint64_t round_trip_ns,
                                   std::uint64_t now_ns);
@@ -49,26 +49,36 @@ class CallReporter {
   static constexpr std::uint32_t kBackOffSteps = 12;
 
   void set_interval(std::uint64_t interval_ms);
+  // Serialises the counted calls into pending reports, and resets the counts.
   void write(std::uint32_t datagram_bytes, std::uint64_t now_ns);
-  std::string first_datagram(std::uint32_t datagram_bytes, std::uint64_t now_ns);
-  void go_on(std::uint64_t now_ns);
+  // Returns the datagram of the oldest pending report, and counts one more try.
+  std::string current_datagram(std::uint32_t datagram_bytes, std::uint64_t now_ns);
+  // Discards the oldest pending report, and makes the next one due.
+  void pop_report(std::uint64_t now_ns);
 
   Engine& engine_;
   CallCounts& counts_ = engine_.call_counts();
   Session& session_;
   QuickRandom random_;
+  // The ticket authenticates reports. Without one, nothing is counted or reported.
   std::optional<Ticket> ticket_;
   Id router_;
-  std::uint32_t followed_ = 0;  // ReportTerms::replies
+  // The value of ReportTerms::replies when the terms were last adopted.
+  std::uint32_t followed_ = 0;
   std::uint32_t interval_s_ = 0;
-  std::uint64_t wait_ns_ = 0;         // about as long; drawn anew for each round
-  std::vector<std::string> waiting_;  // payloads; the last one is sent first
-  std::uint64_t due_ns_ = 0;          // of that one
+  // The interval with random jitter, which is drawn anew for each report.
+  std::uint64_t wait_ns_ = 0;
+  // The payloads of the pending reports. The last element is sent first, at `due_ns_`.
+  std::vector<std::string> waiting_;
+  std::uint64_t due_ns_ = 0;
   std::uint64_t written_ns_ = 0;
+  // How often the current report was sent, and the numbers that identify it.
   std::uint32_t tries_ = 0;
   std::uint32_t sequence_ = 0;
   std::uint16_t number_ = 0;
-  bool had_failures_ = false;  // in the last round, so more of them are no news
+  // Failures make a report due early, unless the previous report also had some.
+  bool had_failures_ = false;
+  // After finish(), confirmations are awaited until this time.
   std::uint64_t finish_ns_ = kNever;
 };
 

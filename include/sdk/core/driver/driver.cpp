@@ -147,7 +147,7 @@ bool Driver::finish_reports(std::uint64_t now_ns) {
 
 void Driver::report_calls(std::uint64_t now_ns) {
   const EngineOptions& options = engine_.options();
-  if (engine_.router().is_silent) reporter_.excuse_silence();
+  if (engine_.router().is_silent) reporter_.extend_retries();
   if (auto report = reporter_.next(options.datagram_bytes, engine_.router().round_trip_ns, now_ns))
     send_request({session_.router(), std::move(*report)});
 }
@@ -195,11 +195,11 @@ void Driver::advance(std::uint64_t now_ns) {
   engine_.advance(now_ns);
   measure_load(now_ns);
   watch_router(now_ns);
-  look_after_routers(now_ns);
+  follow_registration(now_ns);
   follow_denial(now_ns);
   follow_silence(now_ns);
   if (sealer_) sealer_->follow(now_ns);
-  if (was_registered_ && !router_event_) hand_out_warning();
+  if (was_registered_ && !router_event_) emit_warning();
 }
 
 void Driver::send(std::uint64_t now_ns) {
@@ -256,7 +256,7 @@ void Driver::send_request(const Session::Request& request) {
 }
 
 // Returns the decrypted datagram, or nullopt if it cannot be decrypted.
-std::optional<Bytes> Driver::opened(Bytes datagram, std::uint64_t now_ns) {
+std::optional<Bytes> Driver::decrypt(Bytes datagram, std::uint64_t now_ns) {
   const std::uint8_t flags = load<Envelope>(datagram.data()).flags;
   if (!sealer_ && (flags & message_flag::kEncrypted) == 0) return datagram;
   if (sealer_) {
@@ -275,7 +275,7 @@ void Driver::take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns)
   if (router != router_) routers_[router_].watch.suspect(now_ns);
   session_.heard(router, now_ns);
   if (move_filter_.is_copy(router, datagram, now_ns) || channels_.take(datagram, now_ns)) return;
-  const auto clear = opened(datagram, now_ns);
+  const auto clear = decrypt(datagram, now_ns);
   if (!clear) return engine_.tally().lose(Counter::kDroppedUnreadable);
   if (clear->data() != datagram.data() && sealer_ && sealer_->takes_refusal(*clear, now_ns)) {
     if (now_ns < key_refused_ns_ + kRepeatNs) return;
@@ -300,7 +300,7 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   // The standby sends a reminder when the first router has lost its path to this agent.
   if (type == MessageType::kHeartbeatReply && in->envelope.sequence.get() == 0 && router != router_)
     routers_[router_].watch.expect(now_ns);
-  measure(router, in->envelope, now_ns);
+  measure_round_trip(router, in->envelope, now_ns);
   if (type == MessageType::kEcho && in->envelope.source != engine_.options().self) {
     return answer_echo(router, *in);
   }
@@ -311,7 +311,7 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   engine_.router().cluster_round_trip_ns = session_.cluster_round_trip_ns();
   reporter_.follow(now_ns);
   has_answer_ = has_answer_ || is_registration || type == MessageType::kResolveReply;
-  look_at_start(now_ns);
+  note_first_registration(now_ns);
   channels_.advance(now_ns);  // before the next datagram, which may be the first call
   if (session_.take_repaired()) engine_.repeat_all(now_ns);
 }
@@ -383,7 +383,7 @@ void Driver::report_load(bool is_renewal, std::uint64_t now_ns) {
 }
 
 // Measures the round trip to a router, if the message is one of its answers.
-void Driver::measure(std::size_t index, const Envelope& answer, std::uint64_t now_ns) {
+void Driver::measure_round_trip(std::size_t index, const Envelope& answer, std::uint64_t now_ns) {
   constexpr std::uint64_t kNearNs = 10 * kNsPerMs;
   Router& router = routers_[index];
   const auto type = static_cast<MessageType>(answer.type);
@@ -444,7 +444,7 @@ void Driver::watch_router(std::uint64_t now_ns) {
   }
 }
 
-void Driver::look_at_start(std::uint64_t now_ns) {
+void Driver::note_first_registration(std::uint64_t now_ns) {
   if (session_.is_registered() && !std::exchange(was_registered_, true)) {
     // Routers accept only increasing times in requests. So after a registration, the time is later
     // than at any earlier start of this agent, even if the clock was set back in between. No
@@ -456,7 +456,7 @@ void Driver::look_at_start(std::uint64_t now_ns) {
 }
 
 // Messages go through the router where the agent is registered.
-void Driver::look_after_routers(std::uint64_t now_ns) {
+void Driver::follow_registration(std::uint64_t now_ns) {
   if (std::exchange(is_registered_, session_.is_registered()) != session_.is_registered()) {
     router_event_ = Event{.kind = SLUICE_EVENT_ROUTER};
     if (session_.error()) router_event_->failure = registration_failure(*session_.error());

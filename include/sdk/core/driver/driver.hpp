@@ -42,6 +42,7 @@ class Driver {
 
   // Like Engine::submit(), but also asks the router for the id of an expression.
   std::uint64_t submit(CallOptions&& options, std::uint64_t now_ns);
+  // Sends a message without acknowledgement.
   Status post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
               const PostOptions& options = {});
   // The publisher advances in send(). It exists from its first use, because most agents need none.
@@ -63,9 +64,9 @@ class Driver {
   void set_unix_time(std::uint64_t unix_ns, std::uint64_t now_ns) noexcept {
     engine_.options().epoch_ns = unix_ns - now_ns;
   }
-  // As sluice_allow(). `callers` nullopt removes the list.
+  // Sets who may call the capability, as sluice_allow() does. Without `callers`, removes the list.
   Status allow(const char* capability, const std::optional<std::vector<std::string>>& callers);
-  // Begins the orderly end: leaves all capabilities, and see Engine::drain().
+  // Begins the orderly shutdown: withdraws all capabilities, and drains the engine.
   void drain(std::uint64_t now_ns);
   // Call this after drain(). Returns true while queued records are on their way, or publishers may
   // still count this agent as a subscriber.
@@ -77,12 +78,13 @@ class Driver {
   void unregister(std::uint64_t now_ns);
   // The last change of the registration that the program has not fetched.
   std::optional<Event>& router_event() noexcept { return router_event_; }
-  // Makes this a router_event() once there is room, if the program knows warnings.
+  // Queues a warning, which later becomes the router_event(), if EngineOptions::warns is set.
   void warn(Failure warning);
-  // Why no router has the agent; nullopt if one has. Only what nothing can mend is not retryable.
+  // Returns why the agent is not registered, or nullopt if it is. The failure is retryable unless
+  // the routers have refused the agent permanently.
   std::optional<Failure> why_unregistered() const;
-  // Whether a router has answered a request since the last call, or a publication or a job about
-  // selectors has ended.
+  // Returns whether waiting threads should be woken: since the last call, a router has answered a
+  // request, or a publication or an operation on selectors has ended.
   bool take_answered() noexcept {
     return std::exchange(has_answer_, false) || session_.selectors().has_outcomes();
   }
@@ -93,11 +95,11 @@ class Driver {
   void take_error(std::size_t router, std::uint64_t now_ns);
   // Call this when a router on this host has become reachable.
   void attached(std::size_t router, const Endpoint& address, std::uint64_t now_ns);
-  // Call this after advance(), and then give the list to the network.
+  // Replaces the routers. Call this after advance(), and then give the list to the network.
   void set_routers(const RouterList& list, std::uint64_t now_ns);
   std::uint64_t next_ns() const noexcept;
   void advance(std::uint64_t now_ns);
-  // Sends all that is due.
+  // Passes all pending requests, reports and engine datagrams to the network.
   void send(std::uint64_t now_ns);
 
   // For a program that writes and reads envelopes by itself, beside the engine. Call these when it
@@ -111,8 +113,9 @@ class Driver {
 
  private:
   struct Router {
-    Id id;                       // from its replies
-    std::uint64_t asked_ns = 0;  // of the first request without an answer; 0: none
+    // The id is nil until the router has replied.
+    Id id;
+    std::uint64_t asked_ns = 0;  // when the oldest unanswered request was sent, or 0
     RouterWatch watch;
   };
 
@@ -120,13 +123,15 @@ class Driver {
     std::uint64_t due_ns = 0;
   };
 
-  // Requests since any router was last heard.
+  // Counts the requests since any router last sent something.
   struct Silence {
     std::uint32_t requests = 0;
-    std::uint64_t since_ns = 0;  // of the first
+    // When the first of them was sent.
+    std::uint64_t since_ns = 0;
     bool is_long = false;
 
-    // When it will be long. After a few requests only, because this program may have stood still.
+    // Returns when the silence counts as an outage. That also takes several requests, because this
+    // process may have been suspended.
     std::uint64_t long_ns() const noexcept {
       return requests < 3 || is_long ? kNever : since_ns + 5 * kNsPerSecond;
     }
@@ -135,8 +140,10 @@ class Driver {
   Session::Time time_at(std::uint64_t now_ns) noexcept {
     return {now_ns, engine_.options().epoch_ns + now_ns};
   }
-  std::optional<Bytes> opened(Bytes datagram, std::uint64_t now_ns);
+  // Decrypts a datagram with the payload-keys. Returns nullopt if it is unreadable.
+  std::optional<Bytes> decrypt(Bytes datagram, std::uint64_t now_ns);
   void take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns);
+  // Encrypts the element of `datagrams_` with this index. Returns false if it must not be sent.
   bool seal(std::size_t index, std::uint64_t now_ns);
   void resolve_calls(std::uint64_t now_ns);
   void send_lookup(std::uint32_t number, OpenLookup& open, std::uint64_t now_ns);
@@ -150,15 +157,20 @@ class Driver {
   void report_load(bool is_renewal, std::uint64_t now_ns);
   void watch_router(std::uint64_t now_ns);
   void send_echo(std::size_t router, std::uint64_t now_ns);
+  // Applies the router's terms (sluice/wire/terms.hpp), which are valid from `asked_ns` on.
   void take_terms(std::uint32_t given, std::uint64_t asked_ns);
   void forget_terms();
-  void measure(std::size_t index, const Envelope& answer, std::uint64_t now_ns);
-  void look_at_start(std::uint64_t now_ns);
-  void look_after_routers(std::uint64_t now_ns);
+  void measure_round_trip(std::size_t index, const Envelope& answer, std::uint64_t now_ns);
+  // Chooses the engine's incarnation at the first registration.
+  void note_first_registration(std::uint64_t now_ns);
+  // Sends through the router at which the session is registered, and reports changes.
+  void follow_registration(std::uint64_t now_ns);
+  // Makes calls fail while the routers refuse the agent.
   void follow_denial(std::uint64_t now_ns);
+  // Tells the program when no router answers, and when one answers again.
   void follow_silence(std::uint64_t now_ns);
   Failure no_answer() const;
-  void hand_out_warning();
+  void emit_warning();
 
   Network& network_;
   Engine engine_;
@@ -169,30 +181,36 @@ class Driver {
   std::vector<Router> routers_;
   std::optional<Sealer> sealer_;
   std::vector<Datagram> datagrams_;
-  std::vector<std::vector<std::byte>> sealed_;  // the bodies of these
+  // The encrypted bodies of `datagrams_`.
+  std::vector<std::vector<std::byte>> sealed_;
   // Calls whose expression the router has not resolved yet.
   std::vector<std::pair<std::uint64_t, std::string>> unresolved_;
   std::unique_ptr<Publisher> publisher_;
-  std::uint64_t linger_until_ns_ = kNever;  // see finish_records()
+  // A closing agent waits for its last records at least until this time.
+  std::uint64_t linger_until_ns_ = kNever;
   std::map<std::uint32_t, OpenLookup> lookups_;
   std::uint64_t lookups_due_ns_ = kNever;
   agent::LoadReport load_;
-  std::uint64_t load_due_ns_ = kNever;  // of the next measurement
-  bool was_busy_ = false;               // at the last measurement
-  std::size_t router_ = 0;              // through which messages are sent
+  // When the load is measured next, and whether it was above 0 at the last measurement.
+  std::uint64_t load_due_ns_ = kNever;
+  bool was_busy_ = false;
+  // The index of the router through which messages are sent.
+  std::size_t router_ = 0;
   bool is_registered_ = false;
   bool was_registered_ = false;
   bool has_answer_ = false;
   bool is_refused_for_good_ = false;
-  bool has_told_silence_ = false;
+  bool has_reported_silence_ = false;
   Silence silence_;
   MoveFilter move_filter_;
   HeldPosts held_posts_;
-  std::optional<Failure> denial_;     // as the engine has it
+  // The failure that was last given to Engine::set_denial().
+  std::optional<Failure> denial_;
   std::uint64_t key_refused_ns_ = 0;  // when calls were last sent again with another key
   std::uint64_t terms_asked_ns_ = 0;
   std::uint32_t interface_bytes_ = 0;
-  std::uint32_t mtu_questions_ = 0;  // that are left, to learn whether the router has jumbo frames
+  // How many more echo requests may ask whether the router supports jumbo frames.
+  std::uint32_t mtu_questions_ = 0;
   std::optional<Event> router_event_;
   std::vector<Failure> warnings_;
 };

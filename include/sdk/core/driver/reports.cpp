@@ -32,10 +32,10 @@ void Driver::follow_denial(std::uint64_t now_ns) {
 void Driver::follow_silence(std::uint64_t now_ns) {
   if (now_ns >= silence_.long_ns()) {
     silence_.is_long = true;
-    has_told_silence_ = was_registered_ && engine_.options().warns;
-    if (has_told_silence_) warn(no_answer());
-  } else if (has_told_silence_ && !silence_.is_long && !router_event_ && warnings_.empty()) {
-    has_told_silence_ = false;
+    has_reported_silence_ = was_registered_ && engine_.options().warns;
+    if (has_reported_silence_) warn(no_answer());
+  } else if (has_reported_silence_ && !silence_.is_long && !router_event_ && warnings_.empty()) {
+    has_reported_silence_ = false;
     if (session_.is_registered()) router_event_ = Event{.kind = SLUICE_EVENT_ROUTER};
   }
 }
@@ -68,7 +68,7 @@ void Driver::warn(Failure warning) {
 
 // Call this only after the first registration, which would put its own event in the warning's
 // place.
-void Driver::hand_out_warning() {
+void Driver::emit_warning() {
   if (const auto problem = session_.selectors().take_problem()) {
     Failure warning = failure_of(*problem);
     warning.text.insert(0, "this agent's selectors are not in effect: ");

@@ -30,13 +30,14 @@ class RouterWatch {
     due_ns_ = kNever;
     probes_ = 0;
   }
-  // A stall of either side lengthens a round trip, so the estimate rises only slowly.
+  // Takes a round-trip sample. Stalls inflate samples, so the estimate rises only slowly.
   void measured(std::uint64_t ns) noexcept {
     round_trip_ns_ = round_trip_ns_ == 0 ? ns : std::min(ns, 2 * round_trip_ns_ + kNsPerMs);
   }
   std::uint64_t round_trip_ns() const noexcept { return round_trip_ns_; }
 
   std::uint64_t next_ns() const noexcept { return due_ns_; }
+  // Returns whether to send an echo request now, or to regard the router as dead.
   Step advance(std::uint64_t now_ns) noexcept {
     if (now_ns < due_ns_) return Step::kNothing;
     if (probes_ == kProbes) {
@@ -55,8 +56,10 @@ class RouterWatch {
 
   std::uint64_t due_ns_ = kNever;
   std::uint64_t heard_ns_ = 0;
-  std::uint64_t round_trip_ns_ = 0;  // 0: not measured
-  std::uint32_t probes_ = 0;         // without an answer
+  // The estimate is 0 until the first sample.
+  std::uint64_t round_trip_ns_ = 0;
+  // The number of unanswered echo requests.
+  std::uint32_t probes_ = 0;
 };
 
 }  // namespace sluice::agentlib

@@ -15,11 +15,12 @@ namespace sluice::agentlib {
 
 class HostLookup {
  public:
-  using Answer = Result<std::vector<IpAddress>>;  // at least one, best first
+  // A successful answer has at least one address, and the preferred one comes first.
+  using Answer = Result<std::vector<IpAddress>>;
 
   void begin(const std::string& name);
   bool is_open() const noexcept { return shared_ != nullptr; }
-  // Returns the answer once it is there, and is then no longer open.
+  // Returns the answer once it has arrived, which ends the lookup.
   std::optional<Answer> take();
 
  private:

@@ -243,12 +243,12 @@ bool Links::choose_source(std::size_t router) {
 
 bool Links::follow_addresses() {
   std::array<char, 8192> news;
-  bool has_news = false;
+  bool has_changes = false;
   while (netlink_ && (::recv(netlink_.get(), news.data(), news.size(), 0) > 0 || errno == ENOBUFS))
-    has_news = true;
+    has_changes = true;
   std::uint64_t moves = 0;
   for (std::size_t router = 0; router < sockets_.size(); ++router) {
-    if (has_news) choose_source(router);
+    if (has_changes) choose_source(router);
     if (sockets_[router]) moves += sockets_[router]->moves();
   }
   return std::exchange(moves_, moves) != moves;

@@ -42,7 +42,7 @@ void Core::step(std::uint64_t now_ns) {
     driver_.attached(*router, links_.address(*router), now_ns);
   driver_.advance(now_ns);
   finder_.look(driver_, now_ns);
-  if (finder_.has_news()) change_routers(now_ns);
+  if (finder_.has_changes()) change_routers(now_ns);
   go_on(now_ns);
 }
 

@@ -102,7 +102,7 @@ bool RouterFinder::take_answer(Entry& entry) {
   return true;
 }
 
-void RouterFinder::look_closely(Driver& driver, std::uint64_t now_ns) {
+void RouterFinder::check_sources(Driver& driver, std::uint64_t now_ns) {
   constexpr std::uint64_t kQuietNs = 100 * kNsPerMs;
   due_ns_ = kNever;
   if (is_leaving_) end_leaving(driver.session(), now_ns);
@@ -111,9 +111,9 @@ void RouterFinder::look_closely(Driver& driver, std::uint64_t now_ns) {
     if (!entry.router.host.empty()) follow_name(entry, driver, now_ns);
   if (now_ns >= leave_again_ns_) {
     leave_again_ns_ = kNever;
-    has_news_ = true;
+    has_changes_ = true;
   }
-  due_ns_ = std::min(due_ns_, has_news_ ? now_ns + kNsPerMs : leave_again_ns_);
+  due_ns_ = std::min(due_ns_, has_changes_ ? now_ns + kNsPerMs : leave_again_ns_);
   quiet_until_ns_ = std::min(due_ns_, now_ns + kQuietNs);
 }
 
@@ -124,7 +124,7 @@ void RouterFinder::follow_file(std::uint64_t now_ns) {
     Identity read;
     if (file_.has_changed() && read_identity(read, file_.path()) && !read.routers.empty()) {
       set_entries(read.routers);
-      has_news_ = true;
+      has_changes_ = true;
     }
   }
   due_ns_ = std::min(due_ns_, file_ns_);
@@ -134,8 +134,8 @@ void RouterFinder::follow_name(Entry& entry, Driver& driver, std::uint64_t now_n
   constexpr std::uint64_t kPollNs = 20 * kNsPerMs;
   const Session& session = driver.session();
   const auto& routers = session.identity().routers;
-  has_news_ = take_answer(entry) || has_news_;
-  if (entry.problem && !std::exchange(entry.has_told, true))
+  has_changes_ = take_answer(entry) || has_changes_;
+  if (entry.problem && !std::exchange(entry.has_warned, true))
     driver.warn({.reason = SLUICE_UNREACHABLE, .text = entry.problem->message()});
   const std::size_t number = number_in(routers, entry.router);
   const bool is_silent = number != routers.size() && session.unanswered(number) >= kSilentAfter;
@@ -167,14 +167,14 @@ void RouterFinder::end_leaving(const Session& session, std::uint64_t now_ns) {
     }
   }
   if (is_in(wanted(), router)) {
-    has_news_ = true;
+    has_changes_ = true;
   } else {
     leave_again_ns_ = now_ns + kLeaveAgainNs;
   }
 }
 
 std::optional<RouterList> RouterFinder::take_list(const Session& session, std::uint64_t now_ns) {
-  has_news_ = false;
+  has_changes_ = false;
   const std::vector<RouterAddress>& present = session.identity().routers;
   const RouterAddress& first = present[session.router()];
   RouterList list{.routers = wanted(), .before = {}};

@@ -23,44 +23,52 @@ class RouterFinder {
   // yet. Waits until `deadline_ns` at most, and fails if no router is left.
   static Result<RouterFinder> open(Identity& identity, std::uint64_t deadline_ns);
 
-  // Call this at next_ns(), and whenever the driver has advanced. Never waits.
+  // Checks the file and the host names without blocking. Call this at next_ns(), and whenever the
+  // driver has advanced.
   void look(Driver& driver, std::uint64_t now_ns) {
-    if (now_ns >= quiet_until_ns_ || is_leaving_) look_closely(driver, now_ns);
+    if (now_ns >= quiet_until_ns_ || is_leaving_) check_sources(driver, now_ns);
   }
   std::uint64_t next_ns() const noexcept { return due_ns_; }
-  bool has_news() const noexcept { return has_news_; }
-  // Call this after has_news(). Driver and links must get the list, if there is one.
+  // Returns whether the list of routers may have changed since take_list().
+  bool has_changes() const noexcept { return has_changes_; }
+  // Returns the new list, if there is one. Pass it to both the Driver and the Links.
   std::optional<RouterList> take_list(const Session& session, std::uint64_t now_ns);
 
  private:
   struct Entry {
-    RouterAddress router;              // of a name: with the address in use, if there is one
-    std::vector<IpAddress> addresses;  // of the name, at the last answer
+    // For a host name, `router` contains the address in use, and `addresses` the latest answer.
+    RouterAddress router;
+    std::vector<IpAddress> addresses;
     HostLookup lookup;
     std::uint64_t asked_ns = 0;
-    std::optional<Error> problem;  // of a name that has never had an address
-    bool has_told = false;
+    // Why the name has never been resolved, and whether the program was warned of that.
+    std::optional<Error> problem;
+    bool has_warned = false;
 
     bool is_known() const noexcept { return router.host.empty() || !addresses.empty(); }
   };
 
   explicit RouterFinder(const std::string& file) : file_(file) {}
   void set_entries(const std::vector<RouterAddress>& routers);
+  // Returns the configured routers that have an address.
   std::vector<RouterAddress> wanted() const;
   bool take_answer(Entry& entry);
-  void look_closely(Driver& driver, std::uint64_t now_ns);
+  void check_sources(Driver& driver, std::uint64_t now_ns);
   void follow_file(std::uint64_t now_ns);
   void follow_name(Entry& entry, Driver& driver, std::uint64_t now_ns);
   void end_leaving(const Session& session, std::uint64_t now_ns);
 
   FollowedFile file_;
   std::vector<Entry> entries_;
-  bool has_news_ = false;
-  bool is_leaving_ = false;  // the first router, since the last list
+  bool has_changes_ = false;
+  // The agent is moving away from a router that is no longer configured.
+  bool is_leaving_ = false;
   std::uint64_t due_ns_ = 0;
   std::uint64_t quiet_until_ns_ = 0;
-  std::uint64_t file_ns_ = 0;              // of the next look at the file
-  std::uint64_t leave_again_ns_ = kNever;  // while the agent is at a router that is not wanted
+  // When the file is checked next.
+  std::uint64_t file_ns_ = 0;
+  // When the agent tries again to leave such a router.
+  std::uint64_t leave_again_ns_ = kNever;
 };
 
 }  // namespace sluice::agentlib

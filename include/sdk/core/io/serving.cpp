@@ -37,7 +37,7 @@ void Core::say_goodbye(Lock& lock) {
 }
 
 Status Core::limit(const char* capability, std::uint32_t count) {
-  std::uint64_t id_begin = Places::kOthers;
+  std::uint64_t id_begin = HandlerSlots::kOthers;
   if (capability != nullptr) {
     if (auto ok = check_capability_name(capability); !ok) return ok;
     id_begin = load<Big64>(id_of_name(capability).bytes.data()).get();

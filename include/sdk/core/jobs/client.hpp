@@ -28,6 +28,7 @@ struct JobStatus {
   std::uint64_t due_ms = 0;  // Both count from the Unix epoch, and are 0 if they do not apply.
   std::uint64_t ends_ms = 0;
   std::optional<agentlib::Failure> error;
+  // The message type of the result, and the worker that has sent it.
   std::uint16_t type = 0;
   Id from;
   std::string warning;
@@ -40,7 +41,8 @@ struct JobStatus {
 
 struct Reply {
   jobs::Fields fields;
-  std::string_view bytes;  // follow the first line
+  // The body that follows the reply's first line.
+  std::string_view bytes;
   // After perform(), this owns the bytes.
   std::unique_ptr<sluice_message, decltype(&sluice_free)> message{nullptr, sluice_free};
 
@@ -53,8 +55,10 @@ struct Request {
   std::string_view op;
   jobs::Fields fields = {};  // A submission without `key` gets a random one.
   std::string_view bytes = {};
-  std::uint32_t timeout_ms = 0;  // for the whole operation; 0: no limit
-  std::uint32_t wait_ms = 0;     // for the daemon, except in result, load and save; 0: 20 s
+  // The time limit of the whole operation, or 0 for none.
+  std::uint32_t timeout_ms = 0;
+  // How long to wait for an absent daemon, or 0 for 20 s. Result, load and save ignore it.
+  std::uint32_t wait_ms = 0;
 };
 
 // Formats a duration for Request::fields.
@@ -87,6 +91,7 @@ class Operation {
   std::uint64_t resend_until_ns_;
   std::uint64_t pause_ns_;
   bool is_result_;
+  // The operation retries until its deadline, rather than for Request::wait_ms.
   bool is_persistent_;
   bool has_random_key_;
   bool may_have_arrived_ = false;

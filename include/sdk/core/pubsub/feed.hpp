@@ -12,14 +12,17 @@
 
 namespace sluice::agentlib {
 
+// One record for one subscriber.
 struct Delivery {
   RecordPtr record;
-  std::uint64_t group = 0;   // whose other members could get the record instead
+  // If this is not 0, another member of that group can get the record instead.
+  std::uint64_t group = 0;
   bool is_reported = false;  // The publisher no longer waits for the outcome.
 };
 
 class Feed {
  public:
+  // An open call, and the records that it carries.
   struct Sent {
     std::uint64_t call = 0;
     std::uint64_t time_ns = 0;
@@ -36,12 +39,15 @@ class Feed {
 
   // Begins the next call if the window allows it. Its event goes to `events`, with this as `user`.
   bool send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns);
+  // Removes and returns the entry of a call that has ended.
   Sent take_ended(std::uint64_t call);
 
  private:
   static constexpr std::size_t kMinCalls = 8;
 
+  // Returns how many more records may be in flight.
   std::size_t window(const ReceiverQueue& receiver) const noexcept;
+  // Returns how many of the next records can share a message, up to `limit`.
   std::size_t batchable(std::size_t limit) const noexcept;
 
   Id subscriber_;

@@ -22,11 +22,13 @@ struct Subscriber {
   std::uint64_t group = 0;  // is 0 without a group
   Id agent;
   bool is_unreachable = false;
-  std::uint32_t router = 0;  // as in SubscriberMatch
+  // A hash of the name of the subscriber's router.
+  std::uint32_t router = 0;
 
   friend auto operator<=>(const Subscriber&, const Subscriber&) = default;
 };
 
+// The subscribers of a record, and the routers that did not answer the lookup.
 struct Audience {
   std::vector<Subscriber> subscribers;  // sorted, with each agent once per group
   std::vector<std::string> silent_routers;
@@ -49,8 +51,9 @@ inline Failure flush_timeout() {
 // Belongs to one record that the program waits for, or to all queued records between two flushes.
 // In that case, only `open` is used.
 struct Publication {
-  std::size_t open = 0;        // lookups and deliveries without an outcome
-  std::optional<Error> error;  // of the lookup
+  std::size_t open = 0;  // lookups and deliveries without an outcome
+  // This is set if the lookup of the subscribers has failed.
+  std::optional<Error> error;
   std::map<Id, Failure> outcomes;
   std::vector<std::string> silent_routers;
   bool is_cancelled = false;  // If this is set during the lookup, nothing is sent.
@@ -77,13 +80,16 @@ struct RecordOptions {
 };
 
 struct OutgoingRecord : RecordOptions {
-  std::uint64_t number = 0;  // in the order of publication
+  // Records are numbered in the order of their publication.
+  std::uint64_t number = 0;
   std::uint64_t published_ns = 0;
   bool is_queued = false;  // The program does not wait for this record alone.
   std::shared_ptr<Publication> publication = nullptr;
-  std::vector<std::string> selectors = {};  // until the audience is known, unless that has groups
+  // The selectors are freed after the lookup, unless a group may need another one.
+  std::vector<std::string> selectors = {};
   AudiencePtr audience = nullptr;
-  std::vector<Id> members = {};  // that have been chosen for their groups
+  // The group members that were chosen for this record.
+  std::vector<Id> members = {};
   Counted memory = {};
 };
 using RecordPtr = std::shared_ptr<OutgoingRecord>;

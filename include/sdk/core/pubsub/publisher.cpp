@@ -50,7 +50,7 @@ std::shared_ptr<Publication> Publisher::publish(std::vector<std::string> selecto
 
 void Publisher::enqueue(std::vector<std::string> selectors, Payload payload,
                         const std::optional<TraceContext>& trace, std::uint64_t now_ns) {
-  if (!make_room(payload.size(), now_ns)) return dispatcher_.count_dropped();
+  if (!make_room(payload.size(), now_ns)) return distributor_.count_dropped();
   auto record = std::make_shared<OutgoingRecord>(
       RecordOptions{.payload = std::move(payload), .trace = trace});
   record->is_queued = true;
@@ -66,7 +66,7 @@ bool Publisher::make_room(std::size_t bytes, std::uint64_t now_ns) {
     if (oldest != unresolved_.end() && (*oldest)->number <= parked_) {
       reject(**oldest, Selectors::timeout());
       unresolved_.erase(oldest);
-    } else if (!dispatcher_.shed(now_ns)) {
+    } else if (!distributor_.shed(now_ns)) {
       return false;
     }
   }
@@ -104,13 +104,13 @@ void Publisher::resolve(const RecordPtr& record, AudiencePtr audience, std::uint
   record->audience = std::move(audience);
   record->memory = Counted(record_bytes_, memory_of(*record));
   if (!record->publication->is_cancelled)
-    dispatcher_.add(record, session_.selectors().recalls(), now_ns);
+    distributor_.add(record, session_.selectors().recalls(), now_ns);
   has_finished_ |= --record->publication->open == 0;
   cache_.trim();
 }
 
 void Publisher::reject(const OutgoingRecord& record, const Error& error) {
-  if (record.is_queued) dispatcher_.count_dropped();
+  if (record.is_queued) distributor_.count_dropped();
   record.publication->error = error;
   has_finished_ |= --record.publication->open == 0;
   cache_.trim();
@@ -131,10 +131,10 @@ bool Publisher::advance(std::uint64_t now_ns) {
   cache_.ask(now_ns);
   if (cache_.silence_ns(now_ns) >= kNsPerSecond + (4 * engine_.router().farthest_ns()))
     use_known_subscribers(now_ns);
-  dispatcher_.advance(now_ns);
+  distributor_.advance(now_ns);
   cache_.ask(now_ns);  // for records that move to another member of their group
   note_flushed();
-  has_finished_ |= dispatcher_.take_finished();
+  has_finished_ |= distributor_.take_finished();
   return std::exchange(has_finished_, false);
 }
 
@@ -144,7 +144,7 @@ void Publisher::look_up(bool has_answers, std::uint64_t now_ns) {
     const std::size_t wanted = cache_.wanted();
     // The time that a record has spent in a moving backlog is not part of the stall.
     const std::uint64_t since_ns = std::max(first->published_ns, cache_.progress_ns());
-    const bool is_patient = outwaits_stall(now_ns - std::min(now_ns, since_ns), now_ns);
+    const bool is_patient = should_wait_for_lookup(now_ns - std::min(now_ns, since_ns), now_ns);
     AudiencePtr audience = cache_.find(first->selectors, first->published_ns, is_patient);
     if (!audience) {
       // If its planned lookups were not enough, the same is likely for the records behind it.
@@ -163,7 +163,8 @@ void Publisher::look_up(bool has_answers, std::uint64_t now_ns) {
 
 // A record with new values loses subscribers if it is sent now, or if later records pass it. The
 // queue therefore outwaits a short stall of any control plane, unless that endangers others.
-bool Publisher::outwaits_stall(std::uint64_t waited_ns, std::uint64_t now_ns) const noexcept {
+bool Publisher::should_wait_for_lookup(std::uint64_t waited_ns,
+                                       std::uint64_t now_ns) const noexcept {
   return waited_ns < kStallNs &&
          now_ns + kStallNs < std::min(earliest_deadline_ns_, engine_.drain_deadline_ns()) &&
          record_bytes_ < engine_.options().max_memory / 8;
@@ -178,10 +179,10 @@ void Publisher::use_known_subscribers(std::uint64_t now_ns) {
     resolve(record, std::make_shared<const Audience>(*std::move(audience)), now_ns);
     return true;
   };
-  const auto blocks =
-      [&, is_patient = outwaits_stall(cache_.silence_ns(now_ns), now_ns)](const RecordPtr& record) {
-        return is_patient && record->is_queued && !cache_.knows_all(record->selectors);
-      };
+  const auto blocks = [&, is_patient = should_wait_for_lookup(cache_.silence_ns(now_ns), now_ns)](
+                          const RecordPtr& record) {
+    return is_patient && record->is_queued && !cache_.knows_all(record->selectors);
+  };
   const auto begin = first_after(unresolved_, parked_);
   const auto end = std::find_if(begin, unresolved_.end(), blocks);
   parked_ = end == unresolved_.end() ? records_ : (*end)->number - 1;
@@ -216,7 +217,7 @@ void Publisher::note_flushed() {
 
 void Publisher::close(std::uint64_t now_ns) {
   reject_all({ErrorCode::kUnavailable, "the agent was closed"});
-  dispatcher_.close(now_ns);
+  distributor_.close(now_ns);
 }
 
 }  // namespace sluice::agentlib

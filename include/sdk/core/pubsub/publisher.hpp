@@ -1,5 +1,5 @@
 // Publishes an agent's records: it keeps them in order while their subscribers are looked up, hands
-// them to the Dispatcher, and bounds their memory. While the router's control plane does not
+// them to the Distributor, and bounds their memory. While the router's control plane does not
 // answer, records go to the subscribers that are known. Has no clock; one thread.
 #pragma once
 
@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "sdk/core/pubsub/dispatcher.hpp"
+#include "sdk/core/pubsub/distributor.hpp"
 #include "sdk/core/pubsub/subscriber_cache.hpp"
 #include "sdk/core/session/session.hpp"
 
@@ -30,12 +30,12 @@ class Publisher {
   // Queues a record without an outcome of its own.
   void enqueue(std::vector<std::string> selectors, Payload payload,
                const std::optional<TraceContext>& trace, std::uint64_t now_ns);
-  void count_dropped() noexcept { dispatcher_.count_dropped(); }
+  void count_dropped() noexcept { distributor_.count_dropped(); }
   // Returns a mark behind the records that were queued so far.
   std::uint64_t begin_flush();
   bool is_flushed(std::uint64_t mark) const noexcept { return mark <= flushed_; }
   // Returns how many deliveries of queued records have gone unconfirmed since the last call.
-  std::uint64_t take_unconfirmed() noexcept { return dispatcher_.take_unconfirmed(); }
+  std::uint64_t take_unconfirmed() noexcept { return distributor_.take_unconfirmed(); }
   // How many of these values would have to be looked up now.
   std::size_t count_unknown(SubscriberCache::Texts selectors, std::uint64_t now_ns) {
     return cache_.count_unknown(selectors, now_ns);
@@ -44,9 +44,10 @@ class Publisher {
   // Returns whether a publication or a flush may have ended.
   bool advance(std::uint64_t now_ns);
   std::uint64_t next_ns() const noexcept {
-    return std::min({review_ns_, cache_.next_ns(), dispatcher_.next_ns()});
+    return std::min({review_ns_, cache_.next_ns(), distributor_.next_ns()});
   }
-  bool is_busy() const noexcept { return !unresolved_.empty() || dispatcher_.is_awaited(); }
+  // Returns whether any record still waits for its lookup or for a confirmation.
+  bool is_busy() const noexcept { return !unresolved_.empty() || distributor_.is_awaited(); }
   // Gives up all records.
   void close(std::uint64_t now_ns);
   std::size_t memory() const noexcept { return record_bytes_ + cache_.memory(); }
@@ -56,14 +57,19 @@ class Publisher {
   }
 
  private:
+  // Drops old records until this many bytes fit. Returns false if that is not possible.
   bool make_room(std::size_t bytes, std::uint64_t now_ns);
   void add(RecordPtr record, std::vector<std::string> selectors, std::uint64_t now_ns);
+  // Sets the timer that checks whether the record's lookup is overdue.
   void plan_review(const OutgoingRecord& record, std::uint64_t now_ns) noexcept;
+  // Passes a record whose subscribers are known on for delivery.
   void resolve(const RecordPtr& record, AudiencePtr audience, std::uint64_t now_ns);
   void reject(const OutgoingRecord& record, const Error& error);
   void reject_all(const Error& error);
   void look_up(bool has_answers, std::uint64_t now_ns);
-  bool outwaits_stall(std::uint64_t waited_ns, std::uint64_t now_ns) const noexcept;
+  // Returns whether records should keep waiting for a control plane that does not answer.
+  bool should_wait_for_lookup(std::uint64_t waited_ns, std::uint64_t now_ns) const noexcept;
+  // Sends waiting records to the cached subscribers, although their leases have expired.
   void use_known_subscribers(std::uint64_t now_ns);
   void end_overdue(std::uint64_t now_ns);
   void note_flushed();
@@ -72,19 +78,23 @@ class Publisher {
   Session& session_;
   std::uint64_t record_bytes_ = 0;  // must outlive the records
   SubscriberCache cache_;
-  Dispatcher dispatcher_{engine_, [this](const OutgoingRecord& record, std::uint64_t time_ns) {
-                           return cache_.find(record.selectors, time_ns);
-                         }};
+  Distributor distributor_{engine_, [this](const OutgoingRecord& record, std::uint64_t time_ns) {
+                             return cache_.find(record.selectors, time_ns);
+                           }};
+  // The records whose subscribers are being looked up, in the order of publication.
   std::deque<RecordPtr> unresolved_;
   std::uint64_t records_ = 0;
   // Records up to these numbers have had their lookups planned, or have no known subscriber.
   std::uint64_t planned_ = 0;
   std::uint64_t parked_ = 0;
   std::uint64_t review_ns_ = kNever;
-  std::uint64_t earliest_deadline_ns_ = kNever;  // in unresolved_
+  // The earliest deadline in `unresolved_`.
+  std::uint64_t earliest_deadline_ns_ = kNever;
   // Each flush ends one of these. New queued records belong to the last one.
   std::deque<std::shared_ptr<Publication>> periods_{std::make_shared<Publication>()};
-  std::uint64_t flushed_ = 0;  // periods
+  // The number of periods whose records all have an outcome.
+  std::uint64_t flushed_ = 0;
+  // A Publication has been completed since the last advance().
   bool has_finished_ = false;
 };
 

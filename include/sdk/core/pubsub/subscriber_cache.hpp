@@ -34,8 +34,9 @@ class SubscriberCache {
   std::optional<Audience> find_expired(Texts texts);
   // Whether each value has an answer that is not provisional, even if its lease has expired.
   bool knows_all(Texts texts);
-  // Whether ask() could begin at once with what find() misses next.
+  // Returns whether another lookup could start without waiting for the open ones.
   bool has_room() const noexcept;
+  // Returns the number of values whose lookup is planned but has not started.
   std::size_t wanted() const noexcept { return wanted_.size(); }
   // Begins the lookups that find() has made necessary.
   void ask(std::uint64_t now_ns);
@@ -62,7 +63,8 @@ class SubscriberCache {
   struct Lease {
     std::uint64_t asked_ns = 0;
     std::uint64_t length_ns = 0;
-    std::uint64_t recalls = 0;  // Selectors::recalls() at that time
+    // The lease is void once Selectors::recalls() differs from this value.
+    std::uint64_t recalls = 0;
   };
   struct Entry {
     AudiencePtr audience;  // is null before the first answer
@@ -82,8 +84,10 @@ class SubscriberCache {
   void for_each_key(Texts texts, const Visit& visit) const;
   Entry* find_entry(const std::string& key);
   Entry& entry_of(const std::string& key);
+  // Returns whether the entry is valid for a record of that time, within `percent` of its lease.
   bool covers(const Entry* entry, std::uint64_t published_ns,
               unsigned percent = 100) const noexcept;
+  // Returns the key's valid audience or null, and plans a lookup if the entry needs renewal.
   const AudiencePtr* use(const std::string& key, std::uint64_t published_ns, bool is_patient);
   void take_leased(const Lookup& lookup, const Selectors::Found& found);
   void update(const std::string& key, AudiencePtr audience, const Lease& lease, bool is_stalled);
@@ -93,18 +97,21 @@ class SubscriberCache {
   // With leases, a key is a selector, and the empty key stands for `fields_`. Without them, a key
   // consists of all selectors of a record, each followed by a line feed.
   bool has_leases_ = false;
+  // Entries move to `recent_` when they are used, and trim() discards `older_`.
   std::unordered_map<std::string, Entry> recent_;
   std::unordered_map<std::string, Entry> older_;
   std::size_t recent_bytes_ = 0;
   std::size_t older_bytes_ = 0;
-  SmallFilter fields_;  // that anyone subscribes to
+  // A filter of the field names to which anyone subscribes.
+  SmallFilter fields_;
   Entry fields_entry_;
   Fifo<std::string, 1024> wanted_;
   std::vector<Lookup> lookups_;
   std::optional<Error> error_;
   std::uint64_t asking_since_ns_ = 0;
   std::uint64_t progress_ns_ = 0;
-  std::uint64_t ended_ns_ = 0;  // the latest lookup
+  // When the latest lookup ended.
+  std::uint64_t ended_ns_ = 0;
   std::uint64_t retry_ns_ = 0;  // Lookups pause until then after a provisional answer.
 };
 

@@ -22,7 +22,7 @@ std::uint32_t failed(const CallRow& row, CallFailure reason) {
 
 struct CallCounting : ::testing::Test {
   CallCounting() {
-    counts().turn(true);
+    counts().set_enabled(true);
     world.offer(member, id_of_name("work"));
   }
 
@@ -160,7 +160,7 @@ TEST_F(CallCounting, ACancelledCallIsNoErrorAndAnEncryptedErrorHasNoText) {
 
 TEST_F(CallCounting, NothingIsKeptForARouterThatTakesNoReports) {
   call(to("work"));
-  counts().turn(false);
+  counts().set_enabled(false);
   call(to("work"));
   EXPECT_TRUE(counts().take().empty());
 }

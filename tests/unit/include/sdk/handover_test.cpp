@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "sdk/core/pubsub/dispatcher.hpp"
+#include "sdk/core/pubsub/distributor.hpp"
 #include "tests/unit/include/sdk/sealed_net.hpp"
 
 namespace sluice::agentlib::handover_test {
@@ -31,8 +31,8 @@ class Move {
       : random_(seed), conditions_(conditions) {
     net_.vouching.seal = seal;
     sender_ = &net_.start("a/b/d/1");
-    dispatcher_ = std::make_unique<Dispatcher>(sender_->driver.engine(),
-                                               [this](const auto&, auto) { return audience_; });
+    dispatcher_ = std::make_unique<Distributor>(sender_->driver.engine(),
+                                                [this](const auto&, auto) { return audience_; });
     start_receiver();
     net_.on_path = [this](const std::string& datagram) {
       if (random_() % 100 < conditions_.loss_percent) return false;
@@ -122,7 +122,7 @@ class Move {
   Net::Agent* sender_ = nullptr;
   Net::Agent* receiver_ = nullptr;
   AudiencePtr audience_ = std::make_shared<Audience>(Audience{{{0, id_of_name(kName)}}, {}});
-  std::unique_ptr<Dispatcher> dispatcher_;
+  std::unique_ptr<Distributor> dispatcher_;
   std::multimap<std::uint64_t, std::string> late_;
   std::vector<const Net::Outcome*> outcomes_;
 };

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sdk/core/engine/common/record_batch.hpp"
-#include "sdk/core/pubsub/dispatcher.hpp"
+#include "sdk/core/pubsub/distributor.hpp"
 #include "tests/unit/include/sdk/world.hpp"
 
 namespace sluice::agentlib {
@@ -63,7 +63,7 @@ struct RecordWorld {
   }
 
   World world;
-  Dispatcher dispatcher{world[world.add()], [this](const auto&, auto) { return audience; }};
+  Distributor dispatcher{world[world.add()], [this](const auto&, auto) { return audience; }};
   AudiencePtr audience;
   std::size_t count = 0;
   std::map<std::size_t, std::vector<std::size_t>> got;

@@ -96,7 +96,7 @@ TEST_F(ToolCalls, AReplicaOfAnEarlierReleaseGetsNothing) {
 }
 
 TEST_F(ToolCalls, AnAttemptWithAFallbackIsNotCounted) {
-  world_[asker_].call_counts().turn(true);
+  world_[asker_].call_counts().set_enabled(true);
   for (const bool has_fallback : {true, false}) {
     offered_ = {"shop/price"};
     replica();

@@ -75,10 +75,10 @@ Failure CallErrors::timeout_of(const Call& call) const {
       failure.text += why_missing(call);
     if (interruptions.outage_ns > call.attempts.started_ns)
       failure.text += "; before that, no router answered";
-  } else if (call.offer() != nullptr && call.offer()->hindrance.is_denial) {
+  } else if (call.offer() != nullptr && call.offer()->problem.is_denial) {
     failure.reason = SLUICE_DENIED;
     failure.retryable = false;
-    failure.text = call.offer()->hindrance.text;
+    failure.text = call.offer()->problem.text;
   } else if (const std::string cause = cause_of(call); !cause.empty()) {
     failure.text = "the message was not confirmed in time: " + cause;
   } else {
@@ -152,8 +152,8 @@ std::string CallErrors::cause_of(const Call& call) const {
        (call.peer() == nullptr || call.peer()->supports(agent_feature::kSeals)));
   if (may_need_channel && !inputs_.sealing.problem.empty())
     return "this agent cannot seal (encrypt): " + inputs_.sealing.problem;
-  if (const Offer* offer = call.offer(); offer != nullptr && offer->hindrance.text != nullptr)
-    return offer->hindrance.text;
+  if (const Offer* offer = call.offer(); offer != nullptr && offer->problem.text != nullptr)
+    return offer->problem.text;
   const bool is_sent = call.is<AwaitingReply>() && !call.upload;
   std::uint32_t too_long = call.peer() == nullptr ? 0 : call.peer()->sender().size().blocked();
   if (call.attempts.notice == NoticeReason::kTooBig && transport_.size_limit().is_exhausted()) {

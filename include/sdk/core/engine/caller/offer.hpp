@@ -1,5 +1,5 @@
-// The state of a call that has no receiver yet, and asks for one with offers. Plain data of the
-// Engine; one thread.
+// The state of a call that has no receiver yet, and asks for one with offers. Plain data; one
+// thread.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@
 namespace sluice::agentlib {
 
 // Explains why the answer to an offer has not led to an encrypted channel.
-struct Hindrance {
+struct HandshakeProblem {
   const char* text = nullptr;
   bool is_denial = false;  // The call fails as denied, because repeating it would not help.
 };
@@ -20,7 +20,7 @@ struct Offer {
   std::uint64_t superseded = 0;
   bool is_direct = false;         // The offer contains the whole message.
   bool may_have_arrived = false;  // Neither a router nor a replica has rejected the latest offer.
-  Hindrance hindrance = {};
+  HandshakeProblem problem = {};
 };
 
 }  // namespace sluice::agentlib

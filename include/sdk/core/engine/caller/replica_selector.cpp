@@ -137,7 +137,7 @@ bool ReplicaSelector::authorize(Call& call, const Peer& member) {
   if (!name || authorizer_.may_serve(member.identity().get(), *name)) return true;
   tally_.count(Counter::kRefusedMember);
   ++call.attempts.rejections;
-  call.offer()->hindrance = {
+  call.offer()->problem = {
       "the agent that answered may not offer the capability; its pass or tenant does not allow it"};
   return false;
 }
@@ -148,7 +148,7 @@ void ReplicaSelector::take_clear_answer(const Id& from, const Frame& frame, std:
   if (call == nullptr) return;
   tally_.count(Counter::kRefusedMember);
   ++call->attempts.rejections;
-  call->offer()->hindrance = {
+  call->offer()->problem = {
       .text =
           "the other agent cannot seal (encrypt) calls, which this agent's tenant or pass requires",
       .is_denial = true};
@@ -161,7 +161,7 @@ bool ReplicaSelector::note_hello(const Id& from, std::uint64_t offer, const char
   Peer* peer = transport_.peers().find(from);
   if (peer != nullptr) peer->reset_echoes();  // it has this library
   Call* call = offers_.open().find(offer, from);
-  if (call != nullptr) call->offer()->hindrance = {problem};
+  if (call != nullptr) call->offer()->problem = {problem};
   return peer != nullptr || call != nullptr;
 }
 

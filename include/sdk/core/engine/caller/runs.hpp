@@ -16,6 +16,7 @@
 
 namespace sluice::agentlib {
 
+// The permission to send `left` more requests to one replica without an offer.
 struct Run {
   std::uint64_t until_ns = 0;
   std::uint32_t left = 0;  // requests that may follow
@@ -24,14 +25,16 @@ struct Run {
 class Runs {
  public:
   static constexpr std::uint32_t kMostCalls = 32;
-  // For so long a caller can miss that the router has taken a member out.
+  // A run ends after this time, because the router may have removed its replica meanwhile.
   static constexpr std::uint64_t kLongestNs = 100 * kNsPerMs;
-  // Between a reply and the next request. A member that dies meanwhile takes the request with it.
+  // The longest pause between a reply and the next request. If the replica dies during the pause,
+  // that request fails.
   static constexpr std::uint64_t kPauseNs = 2 * kNsPerMs;
 
   struct Next {
     Run run;
-    std::optional<Id> member;  // none: the request needs an offer, and begins a run
+    // Without a replica, the request needs an offer and begins a new run.
+    std::optional<Id> member;
   };
 
   // Counts a request, and returns its run.
@@ -56,7 +59,7 @@ class Runs {
     return {{now_ns + kLongestNs, std::max(address.calls / kCallsPerStep, 1U) - 1}, std::nullopt};
   }
 
-  // A member has replied. `run`: empty unless it takes another request.
+  // Notes a replica's reply. `run` is empty unless the replica allows another request.
   void replied(const Id& capability, std::uint64_t conversation, const Id& member, const Run& run,
                std::uint64_t now_ns) {
     const auto known = addresses_.find(capability);
@@ -74,10 +77,12 @@ class Runs {
   }
 
  private:
-  static constexpr std::uint32_t kCallsPerStep = 128;  // after which runs have one request more
+  // Runs grow by one request after this many calls.
+  static constexpr std::uint32_t kCallsPerStep = 128;
   static constexpr std::size_t kMostAddresses = 256;
   static constexpr std::size_t kMostPaused = 256;
 
+  // A run that waits for the program's next request.
   struct Paused {
     Id member;
     std::uint64_t conversation = 0;
@@ -87,7 +92,8 @@ class Runs {
   struct Address {
     std::uint64_t replied_ns = 0;
     std::uint64_t halved_ns = 0;
-    std::uint32_t calls = 0;  // that followed a reply at once
+    // The number of calls that have followed a reply at once.
+    std::uint32_t calls = 0;
     Fifo<Paused> paused;
   };
 

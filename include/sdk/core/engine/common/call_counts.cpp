@@ -41,7 +41,7 @@ CallFailure counted_as(sluice_reason reason, bool is_missing) noexcept {
   }
 }
 
-void CallCounts::turn(bool is_on) {
+void CallCounts::set_enabled(bool is_on) {
   if (std::exchange(is_on_, is_on) && !is_on) take();
 }
 

@@ -23,7 +23,8 @@
 
 namespace sluice::agentlib {
 
-// `is_missing`: the call was to a capability, and has found no member.
+// Maps a failure to its category in reports. `is_missing` says that a call to a capability has
+// found no replica.
 CallFailure counted_as(sluice_reason reason, bool is_missing) noexcept;
 
 // Returns the id of a sampled trace. Other traces have no spans, so they get the nil id.
@@ -31,6 +32,7 @@ inline Id trace_id_of(const std::optional<TraceContext>& trace) noexcept {
   return trace && trace->is_sampled() ? Id{trace->trace_id} : Id{};
 }
 
+// Identifies the row in which a call is counted.
 struct CallKey {
   CallKind kind = CallKind::kRequest;
   CallTarget target = CallTarget::kId;
@@ -45,16 +47,17 @@ struct CallKey {
 
 class CallCounts {
  public:
-  static constexpr std::size_t kMostRows = 256;  // and one of target kOther for each kind
+  // Further destinations share one row with the target kOther for each kind of call.
+  static constexpr std::size_t kMostRows = 256;
 
-  // Nothing is counted, or kept, while the router takes no reports.
-  void turn(bool is_on);
+  // Enables or disables counting. Disabling it discards the rows.
+  void set_enabled(bool is_on);
   bool is_on() const noexcept { return is_on_; }
   // Whether the error messages of encrypted calls are reported.
   void set_reveals_errors(bool reveals) noexcept { reveals_errors_ = reveals; }
   bool reveals_errors() const noexcept { return reveals_errors_; }
 
-  // The row is valid until the next call of this function or of take().
+  // Finds or adds a row, which is valid until the next call of this function or of take().
   CallRow& row(const CallKey& key, std::uint64_t now_ns) {
     return last_ < rows_.size() && key.matches(rows_[last_]) ? rows_[last_]
                                                              : another_row(key, now_ns);
@@ -73,12 +76,13 @@ class CallCounts {
     if (now_ns >= begin_ns + (kAbandonedAfterUs * 1000 / 2))
       winners_[next_winner_++ % winners_.size()] = {to, begin_ns, now_ns};
   }
+  // Returns whether a cancelled call had waited for long without losing such a race.
   bool is_abandoned(const Id& to, std::uint64_t begin_ns, std::uint64_t now_ns) const noexcept;
 
-  // When the first call, and the first failure, were counted; kNever: none was.
+  // Return when the first call and the first failure were counted, or kNever.
   std::uint64_t first_ns() const noexcept { return first_ns_; }
   std::uint64_t failed_ns() const noexcept { return failed_ns_; }
-  // About what rows with long texts take.
+  // Returns an estimate of the rows' memory in bytes.
   std::size_t memory() const noexcept { return (rows_.size() + handled_.size()) * 1024; }
   // Returns all rows, and begins anew. `capability_of` names the rows of handled messages.
   using CapabilityOf = std::function<std::shared_ptr<const std::string>(std::uint64_t sent_to)>;
@@ -95,9 +99,11 @@ class CallCounts {
   std::size_t find_or_add(const CallKey& key);
 
   std::vector<CallRow> rows_;
-  std::vector<std::uint32_t> hashes_;  // of their keys
+  // The hash of each row's key.
+  std::vector<std::uint32_t> hashes_;
   std::size_t routed_rows_ = 0;
-  std::size_t last_ = 0;  // the last row in use
+  // The index of the most recently used row.
+  std::size_t last_ = 0;
   std::vector<std::pair<std::uint64_t, CallRow>> handled_;
   std::array<Winner, 8> winners_{};  // the latest long calls that have succeeded
   std::size_t next_winner_ = 0;

@@ -77,13 +77,13 @@ std::vector<sluice_counter> Counters::list() const {
 std::string Counters::take_warning(std::uint64_t now_ns) {
   constexpr std::uint64_t kQuietNs = 5 * kNsPerSecond;
   std::string text;
-  for (std::size_t i = 0; i < untold_.size(); ++i) {
-    if (untold_[i] == 0) continue;
+  for (std::size_t i = 0; i < unreported_.size(); ++i) {
+    if (unreported_[i] == 0) continue;
     if (!text.empty()) text += "; ";
-    text.append(kCounterRows[i].loss).append(": ").append(std::to_string(untold_[i]));
+    text.append(kCounterRows[i].loss).append(": ").append(std::to_string(unreported_[i]));
   }
-  untold_ = {};
-  has_untold_ = is_on_way_ = false;
+  unreported_ = {};
+  has_unreported_ = is_warning_queued_ = false;
   quiet_until_ns_ = now_ns + kQuietNs;
   return text;
 }

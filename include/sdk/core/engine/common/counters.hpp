@@ -71,9 +71,10 @@ class Counters {
   // Like count(), for a loss of which the program is warned.
   void lose(Counter counter, std::uint64_t times = 1) noexcept {
     count(counter, times);
-    untold_[std::to_underlying(counter)] += times;
-    has_untold_ = has_untold_ || times != 0;
+    unreported_[std::to_underlying(counter)] += times;
+    has_unreported_ = has_unreported_ || times != 0;
   }
+  // Counts a failed call.
   void fail(sluice_reason reason) noexcept { ++failed_[reason]; }
   std::uint64_t operator[](Counter counter) const noexcept {
     return values_[std::to_underlying(counter)];
@@ -84,11 +85,12 @@ class Counters {
 
   // When the program must get a warning; kNever if there is no new loss, or one is on its way.
   std::uint64_t warning_ns() const noexcept {
-    return has_untold_ && !is_on_way_ ? quiet_until_ns_ : kNever;
+    return has_unreported_ && !is_warning_queued_ ? quiet_until_ns_ : kNever;
   }
   // Makes the next warning due at once.
-  void hurry() noexcept { quiet_until_ns_ = 0; }
-  void begin_warning() noexcept { is_on_way_ = true; }
+  void expedite_warning() noexcept { quiet_until_ns_ = 0; }
+  // Call this when a warning event is queued, so that no second one becomes due.
+  void begin_warning() noexcept { is_warning_queued_ = true; }
   // Returns the losses since the last call as a text; empty if there are none.
   std::string take_warning(std::uint64_t now_ns);
 
@@ -97,11 +99,12 @@ class Counters {
 
   ProtocolCounts protocol_;
   Values values_{};
-  Values untold_{};
+  // The losses that no warning has mentioned yet.
+  Values unreported_{};
   std::array<std::uint64_t, SLUICE_SYSTEM + 1> failed_{};  // calls, by reason
   std::uint64_t quiet_until_ns_ = 0;
-  bool has_untold_ = false;
-  bool is_on_way_ = false;
+  bool has_unreported_ = false;
+  bool is_warning_queued_ = false;
 };
 
 }  // namespace sluice::agentlib

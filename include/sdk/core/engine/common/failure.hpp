@@ -28,7 +28,8 @@ struct Failure {
   sluice_delivered delivered = SLUICE_NOT_DELIVERED;
   bool retryable = false;
   NoticeReason notice = NoticeReason::kNone;
-  std::uint16_t code = 0;  // the handler's own
+  // The error code that the handler has chosen, or 0.
+  std::uint16_t code = 0;
   std::string text;
   MemberFailures members = nullptr;
   bool is_released = false;  // The receiver has returned the request, or has shut down in order.

@@ -29,7 +29,7 @@ struct Message;
 
 // When a message gets its handler: see turns.hpp.
 struct Rank {
-  static constexpr std::uint8_t kCalledUp = SLUICE_HIGHEST_PRIORITY + 1;  // it was invited
+  static constexpr std::uint8_t kInvited = SLUICE_HIGHEST_PRIORITY + 1;  // it was invited
 
   std::uint64_t since_ns = 0;  // when it began to wait, also at its sender
   std::uint8_t priority = 0;
@@ -57,7 +57,7 @@ struct Message : sluice_message {
   std::uint64_t broadcast = 0;
   std::uint64_t mark = 0;  // belongs to the visitor of Admission::visit_new()
   Rank turn;
-  std::uint32_t place = 0;                // that it takes: the index of its Places; 0: none
+  std::uint32_t place = 0;                // that it takes: the index of its HandlerSlots; 0: none
   std::atomic<bool> is_answered = false;  // by the program, which may ask from any thread
   bool was_read = false;                  // a first part: the program has read the last one
   std::optional<TraceContext> trace;

@@ -34,28 +34,37 @@ struct EngineOptions {
   std::uint32_t features = agent_feature::kCompression | agent_feature::kParts |
                            agent_feature::kReturns | agent_feature::kTurns | agent_feature::kRuns |
                            agent_feature::kShared;
-  bool hands_out_parts = false;  // of messages, to be read by read(); otherwise they are joined
-  std::uint64_t epoch_ns = 0;    // Unix time when the engine's clock was 0
-  SipKey secret{};               // random; for numbers that other agents must not guess
-  bool compresses = false;       // so the engine asks other agents whether they can expand
+  // If true, the program reads streamed requests chunk by chunk. Otherwise they are joined.
+  bool hands_out_parts = false;
+  std::uint64_t epoch_ns = 0;  // Unix time when the engine's clock was 0
+  SipKey secret{};             // random; for numbers that other agents must not guess
+  // The program compresses payloads, so the engine asks peers whether they support that.
+  bool compresses = false;
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
-  bool holds_cancelled_slots = false;  // see Engine::release_slot()
+  // A cancelled request keeps its handler slot until the program reports the handler's end.
+  bool holds_cancelled_slots = false;
   // Broadcasts that began outside this period are ignored: the program gets them through another
   // agent, while it moves between gateways.
   std::uint64_t broadcasts_from_ns = 0;
   std::uint64_t broadcasts_until_ns = UINT64_MAX;
   // A stand-in has the first four bytes of its replica_id() here, and other agents have 0.
   std::uint32_t replica_tag = 0;
-  bool warns = false;         // by SLUICE_EVENT_WARNING
-  bool sends_options = true;  // not with payload-keys, whose readers assume 64 bytes of header
+  // The program understands SLUICE_EVENT_WARNING.
+  bool warns = false;
+  // If false, calls have no trace context, because readers of payload-keys expect no options.
+  bool sends_options = true;
 };
 
 // What the Driver knows about the router through which the agent sends.
 struct RouterState {
-  std::uint64_t round_trip_ns = 0;  // 0: not known
-  bool is_silent = false;           // such time is not the other agent's
-  // The router's terms (sluice/wire/terms.hpp).
-  std::uint32_t jumbo_bytes = 0;  // the largest datagram to and from it; 0: no jumbo frames
+  // The round trip to the router, or 0 if it is not known.
+  std::uint64_t round_trip_ns = 0;
+  // The router does not answer, so peers are not to blame for their silence.
+  bool is_silent = false;
+  // The largest datagram to and from the router, or 0 without jumbo frames.
+  std::uint32_t jumbo_bytes = 0;
+  // Until these times, the router's terms (sluice/wire/terms.hpp) allow calls without an offer, and
+  // several messages in one datagram.
   std::uint64_t runs_until_ns = 0;
   std::uint64_t shares_until_ns = 0;
   std::uint64_t cluster_round_trip_ns = 0;  // from this router to the most distant one
@@ -68,10 +77,12 @@ struct RouterState {
 
 // What the Channels know about the agent's encryption.
 struct SealState {
-  Seal mode = Seal::kOff;    // see PeerTransport::set_seal()
-  bool is_readable = false;  // the tenant's payloads are only proven, so offers may have them
-  std::string service;       // of the agent's pass, for errors
-  std::string problem;       // why the agent cannot seal, for errors
+  Seal mode = Seal::kOff;  // see PeerTransport::set_seal()
+  // The tenant's payloads are authenticated but not encrypted, so offers may contain them.
+  bool is_readable = false;
+  // Error texts quote the service of the agent's pass, and why the agent cannot encrypt.
+  std::string service;
+  std::string problem;
 };
 
 // What the engine is told from outside. The caller and the server can only read it.

@@ -50,10 +50,10 @@ class Access final : public ReplicaAuthorizer {
     ~Registry() = default;
   };
 
-  // Call this before the first Caller is judged. `registry` must outlive this object.
+  // Sets the registry, which must outlive this object. Call this before denial().
   void consult(const Registry& registry) noexcept { registry_ = &registry; }
-  // `capability`: the first 8 bytes of its id; 0: for messages that no other list is for.
-  // nullopt removes the list.
+  // Sets the allowed callers of the capability whose id begins with these 8 bytes, or removes them
+  // with nullopt. Capability 0 covers the messages to which no other list applies.
   void allow(std::uint64_t capability, std::optional<CallerList> callers);
   // For programs that receive all messages in one loop. Until allow() is called for capability 0, a
   // message that names no capability of the agent, or only a label, must satisfy every list.

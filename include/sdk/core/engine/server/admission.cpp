@@ -14,19 +14,19 @@ constexpr std::size_t kMostInvitations = 256;
 
 void Admission::limit(std::uint64_t capability, std::uint32_t count, std::uint64_t now_ns) {
   const std::uint64_t key = capability >> 8;
-  auto places = std::ranges::find(places_, key, &Places::capability);
-  if (places == places_.end()) places = places_.emplace(places);
-  places->capability = key;
-  places->count = count == 0 ? UINT32_MAX : count;
-  fill(*places, now_ns);
+  auto slots = std::ranges::find(slots_, key, &HandlerSlots::capability);
+  if (slots == slots_.end()) slots = slots_.emplace(slots);
+  slots->capability = key;
+  slots->count = count == 0 ? UINT32_MAX : count;
+  fill(*slots, now_ns);
   wake();
 }
 
-std::uint32_t Admission::places_of(std::uint64_t sent_to) const noexcept {
+std::uint32_t Admission::slots_of(std::uint64_t sent_to) const noexcept {
   std::uint32_t others = 0;
-  for (std::uint32_t index = 1; index < places_.size(); ++index) {
-    if (places_[index].capability == sent_to >> 8) return index;
-    if (places_[index].capability == Places::kOthers) others = index;
+  for (std::uint32_t index = 1; index < slots_.size(); ++index) {
+    if (slots_[index].capability == sent_to >> 8) return index;
+    if (slots_[index].capability == HandlerSlots::kOthers) others = index;
   }
   return others;
 }
@@ -35,16 +35,16 @@ std::uint32_t Admission::places_of(std::uint64_t sent_to) const noexcept {
 
 Wait Admission::wait(std::uint64_t sent_to, std::uint64_t now_ns) noexcept {
   if (is_blocked_) return Wait::kLong;
-  return std::max(backlog_.wait(now_ns), places_[places_of(sent_to)].wait(now_ns));
+  return std::max(backlog_.wait(now_ns), slots_[slots_of(sent_to)].wait(now_ns));
 }
 
 // A program that has set no limit has a free thread only as long as it fetches its messages.
-bool Admission::has_free_slot(const Places& places) const noexcept {
-  if (&places == places_.data()) return backlog_.empty() && places.invited == 0;
-  return places.taken + places.waiting.size() + places.invited < places.count;
+bool Admission::has_free_slot(const HandlerSlots& slots) const noexcept {
+  if (&slots == slots_.data()) return backlog_.empty() && slots.invited == 0;
+  return slots.taken + slots.waiting.size() + slots.invited < slots.count;
 }
 
-Admission::Verdict Admission::judge(const Offer& offer, std::uint64_t now_ns) {
+Admission::Verdict Admission::judge(const Candidate& offer, std::uint64_t now_ns) {
   constexpr std::uint64_t kTicketNs = 10 * kNsPerSecond;  // its sender asks other members, too
   if (const auto open = find(offer.ticket.from, offer.ticket.transfer);
       open != invitations_.end()) {
@@ -52,18 +52,18 @@ Admission::Verdict Admission::judge(const Offer& offer, std::uint64_t now_ns) {
     is_due_ = true;
     return Verdict::kInvited;
   }
-  Places& places = places_[places_of(offer.sent_to)];
-  if (places.line.empty() && wait(offer.sent_to, now_ns) == Wait::kNone &&
-      (!offer.ticket.needs_free_slot || has_free_slot(places)))
+  HandlerSlots& slots = slots_[slots_of(offer.sent_to)];
+  if (slots.line.empty() && wait(offer.sent_to, now_ns) == Wait::kNone &&
+      (!offer.ticket.needs_free_slot || has_free_slot(slots)))
     return Verdict::kTake;
-  if (offer.sender != Sender::kTakesTurns) return judge_older(offer, places, now_ns);
-  if (offer.is_request) list(places, offer.ticket, kTicketNs, now_ns);
+  if (offer.sender != SenderKind::kTakesTurns) return judge_older(offer, slots, now_ns);
+  if (offer.is_request) add_ticket(slots, offer.ticket, kTicketNs, now_ns);
   return Verdict::kRefuse;
 }
 
-// An older sender leaves its tickets behind, and each would keep a place empty for a moment. So its
+// An older sender leaves its tickets behind, and each would keep a slot empty for a moment. So its
 // messages wait here if that is short, once they have found no idle member.
-Admission::Verdict Admission::judge_older(const Offer& offer, Places& places,
+Admission::Verdict Admission::judge_older(const Candidate& offer, HandlerSlots& slots,
                                           std::uint64_t now_ns) {
   constexpr std::uint64_t kCameBackNs = 50 * kNsPerMs;
   constexpr std::uint64_t kLastChanceNs = 5 * kNsPerSecond;
@@ -73,47 +73,47 @@ Admission::Verdict Admission::judge_older(const Offer& offer, Places& places,
   if (age_ns >= (is_soon            ? kCameBackNs
                  : offer.is_request ? kNever
                                     : 10 * kCameBackNs) ||
-      (age_ns >= kLastChanceNs && offer.sender == Sender::kGivesUp)) {
-    unlist(offer.ticket.from, offer.ticket.transfer, offer.ticket.transfer);
+      (age_ns >= kLastChanceNs && offer.sender == SenderKind::kGivesUp)) {
+    remove_tickets(offer.ticket.from, offer.ticket.transfer, offer.ticket.transfer);
     return Verdict::kMayWait;
   }
   // It would take the invitation of a whole message for its acceptance.
-  if (!is_soon && offer.is_request && !offer.is_whole && places.waiting.empty() && ready_.empty())
-    list(places, offer.ticket, 2 * kNsPerSecond, now_ns);
+  if (!is_soon && offer.is_request && !offer.is_whole && slots.waiting.empty() && ready_.empty())
+    add_ticket(slots, offer.ticket, 2 * kNsPerSecond, now_ns);
   return Verdict::kRefuse;
 }
 
-void Admission::list(Places& places, OfferTicket ticket, std::uint64_t for_ns,
-                     std::uint64_t now_ns) {
-  if (listed_ >= kMostTickets) return;  // its sender asks again
+void Admission::add_ticket(HandlerSlots& slots, OfferTicket ticket, std::uint64_t for_ns,
+                           std::uint64_t now_ns) {
+  if (ticket_count_ >= kMostTickets) return;  // its sender asks again
   ticket.until_ns = now_ns + for_ns;
-  places.line.add(ticket);
+  slots.line.add(ticket);
   count_tickets();
   is_due_ = true;
   watch(now_ns);
 }
 
-void Admission::unlist(const Id& from, std::uint64_t first, std::uint64_t last) {
-  for (Places& places : places_)
-    places.line.remove(from, first, last);
+void Admission::remove_tickets(const Id& from, std::uint64_t first, std::uint64_t last) {
+  for (HandlerSlots& slots : slots_)
+    slots.line.remove(from, first, last);
   count_tickets();
 }
 
 void Admission::count_tickets() noexcept {
-  listed_ = 0;
-  for (const Places& places : places_)
-    listed_ += places.line.size();
+  ticket_count_ = 0;
+  for (const HandlerSlots& slots : slots_)
+    ticket_count_ += slots.line.size();
 }
 
 void Admission::withdraw(const Id& from, std::uint64_t transfer) {
-  if (listed_ != 0) unlist(from, transfer, transfer);
+  if (ticket_count_ != 0) remove_tickets(from, transfer, transfer);
   if (const auto open = find(from, transfer); open != invitations_.end()) drop(open);
 }
 
 void Admission::close() {
-  for (Places& places : places_)
-    places.line = {};
-  listed_ = 0;
+  for (HandlerSlots& slots : slots_)
+    slots.line = {};
+  ticket_count_ = 0;
   while (!invitations_.empty())
     drop(invitations_.end() - 1);
 }
@@ -124,7 +124,7 @@ std::optional<OfferTicket> Admission::take_invitation(std::uint64_t now_ns) {
   constexpr std::uint64_t kLeastNs = 100 * kNsPerMs;
   auto next = std::ranges::find(invitations_, false, &Invitation::is_sent);
   if (next == invitations_.end()) {
-    go_on(now_ns);
+    fill_and_invite(now_ns);
     next = std::ranges::find(invitations_, false, &Invitation::is_sent);
   }
   is_due_ = next != invitations_.end();
@@ -140,10 +140,10 @@ std::optional<OfferTicket> Admission::take_invitation(std::uint64_t now_ns) {
   return next->ticket;
 }
 
-void Admission::go_on(std::uint64_t now_ns) {
-  for (Places& places : places_)
-    fill(places, now_ns);
-  while (listed_ != 0 && invite_next(now_ns)) {
+void Admission::fill_and_invite(std::uint64_t now_ns) {
+  for (HandlerSlots& slots : slots_)
+    fill(slots, now_ns);
+  while (ticket_count_ != 0 && invite_next(now_ns)) {
   }
 }
 
@@ -154,18 +154,18 @@ bool Admission::invite_next(std::uint64_t now_ns) {
     return false;
   }
   Turns::First best;
-  Places* chosen = nullptr;
-  for (Places& places : places_) {
-    if (places.line.empty()) continue;
-    const Rank turn = places.line.first(places.turns).turn;
-    const OfferTicket& ticket = places.line.at(turn);
-    if (ticket.needs_free_slot ? !has_free_slot(places)
-                               : places.wait(now_ns, ticket.answer_ns) != Wait::kNone)
+  HandlerSlots* chosen = nullptr;
+  for (HandlerSlots& slots : slots_) {
+    if (slots.line.empty()) continue;
+    const Rank turn = slots.line.first(slots.turns).turn;
+    const OfferTicket& ticket = slots.line.at(turn);
+    if (ticket.needs_free_slot ? !has_free_slot(slots)
+                               : slots.wait(now_ns, ticket.answer_ns) != Wait::kNone)
       continue;
-    if (between_lines_.compare(best, {turn, turn.since_ns})) chosen = &places;
+    if (between_handlers_.compare(best, {turn, turn.since_ns})) chosen = &slots;
   }
   if (chosen == nullptr) return false;
-  between_lines_.take(best);
+  between_handlers_.take(best);
   chosen->turns.take(chosen->line.first(chosen->turns));
   invite(*chosen, best.turn,
          chosen->line.at(best.turn).needs_free_slot ? Invitation::Holds::kPlace
@@ -173,28 +173,28 @@ bool Admission::invite_next(std::uint64_t now_ns) {
   return true;
 }
 
-void Admission::invite(Places& places, const Rank& turn, Invitation::Holds holds) {
-  OfferTicket ticket = places.line.at(turn);
+void Admission::invite(HandlerSlots& slots, const Rank& turn, Invitation::Holds holds) {
+  OfferTicket ticket = slots.line.at(turn);
   ticket.until_ns = 0;  // until it is sent
-  invitations_.push_back({ticket, static_cast<std::uint32_t>(&places - places_.data()), holds});
-  places.line.remove(ticket.from, ticket.transfer, ticket.transfer);
-  --listed_;
-  ++places.invited;
-  if (holds == Invitation::Holds::kPlace) ++places.held;
+  invitations_.push_back({ticket, static_cast<std::uint32_t>(&slots - slots_.data()), holds});
+  slots.line.remove(ticket.from, ticket.transfer, ticket.transfer);
+  --ticket_count_;
+  ++slots.invited;
+  if (holds == Invitation::Holds::kPlace) ++slots.held;
   if (holds == Invitation::Holds::kProgram) ++holds_;
   is_due_ = true;
 }
 
 // Invites a request from the line if its turn comes before `first` of a queue. Without this,
 // messages that need no ticket could keep all requests out.
-bool Admission::lets_pass(Places& places, Turns& turns, Turns::First first,
-                          Invitation::Holds holds) {
-  if (places.line.empty() || is_stalled() || invitations_.size() >= kMostInvitations ||
-      !turns.compare(first, places.line.first(turns))) {
+bool Admission::invite_ahead(HandlerSlots& slots, Turns& turns, Turns::First first,
+                             Invitation::Holds holds) {
+  if (slots.line.empty() || is_stalled() || invitations_.size() >= kMostInvitations ||
+      !turns.compare(first, slots.line.first(turns))) {
     return false;
   }
   turns.take(first);
-  invite(places, first.turn, holds);
+  invite(slots, first.turn, holds);
   return true;
 }
 
@@ -205,9 +205,9 @@ Admission::Invitations::iterator Admission::find(const Id& from, std::uint64_t t
 }
 
 Admission::Invitations::iterator Admission::drop(Invitations::iterator invitation) {
-  Places& places = places_[invitation->places];
-  --places.invited;
-  if (invitation->holds == Invitation::Holds::kPlace) --places.held;
+  HandlerSlots& slots = slots_[invitation->slots];
+  --slots.invited;
+  if (invitation->holds == Invitation::Holds::kPlace) --slots.held;
   if (invitation->holds == Invitation::Holds::kProgram) --holds_;
   is_due_ = true;
   return invitations_.erase(invitation);
@@ -217,9 +217,9 @@ Admission::Invitations::iterator Admission::drop(Invitations::iterator invitatio
 bool Admission::redeem(const Id& from, std::uint64_t sent_to, std::uint64_t transfer,
                        std::uint64_t now_ns) {
   if (invitations_.empty()) return false;
-  const std::uint32_t places = places_of(sent_to);
+  const std::uint32_t slots = slots_of(sent_to);
   const auto open = std::ranges::find_if(invitations_, [&](const Invitation& one) {
-    return one.ticket.until_ns != 0 && !one.is_arriving && one.places == places &&
+    return one.ticket.until_ns != 0 && !one.is_arriving && one.slots == slots &&
            one.ticket.from == from;
   });
   if (open == invitations_.end()) return false;
@@ -240,7 +240,7 @@ void Admission::arrived(Message& message, std::uint64_t transfer, std::uint64_t 
   const auto open = find(message.sender(), transfer);
   if (open == invitations_.end()) return;
   if (!needs_free_slot(message) || open->holds != Invitation::Holds::kNothing)
-    message.turn.priority = Rank::kCalledUp;
+    message.turn.priority = Rank::kInvited;
   drop(open);
 }
 
@@ -258,50 +258,50 @@ void Admission::expire(std::uint64_t now_ns) {
       ++one;
       continue;
     }
-    if (!one->is_arriving) unlist(one->ticket.from, 0, UINT64_MAX);
+    if (!one->is_arriving) remove_tickets(one->ticket.from, 0, UINT64_MAX);
     one = drop(one);
   }
-  if (listed_ == 0) return;
+  if (ticket_count_ == 0) return;
   watch(now_ns);
   if (now_ns < swept_ns_ + kNsPerSecond) return;
   swept_ns_ = now_ns;
-  for (Places& places : places_)
-    places.line.remove_old(now_ns);
+  for (HandlerSlots& slots : slots_)
+    slots.line.remove_old(now_ns);
   count_tickets();
 }
 
 // ---- Accepted messages.
 
 void Admission::add(MessagePtr message, std::uint64_t now_ns) {
-  const std::uint32_t index = places_of(message->slot_address());
-  Places& places = places_[index];
+  const std::uint32_t index = slots_of(message->slot_address());
+  HandlerSlots& slots = slots_[index];
   if (index == 0) return make_ready(std::move(message), now_ns);
-  const bool was_full = places.taken >= places.count;
+  const bool was_full = slots.taken >= slots.count;
   if (was_full && message->id != 0) watch(now_ns);
-  places.waiting.push(std::move(message));
+  slots.waiting.push(std::move(message));
   if (was_full) return;
-  fill(places, now_ns);
-  if (places.taken >= places.count) places.pace.start(now_ns);
+  fill(slots, now_ns);
+  if (slots.taken >= slots.count) slots.pace.start(now_ns);
 }
 
-void Admission::fill(Places& places, std::uint64_t now_ns) {
-  while (!places.waiting.empty() && places.taken + std::uint64_t{places.held} < places.count) {
-    const Turns::First first = places.waiting.first(places.turns);
-    if (first.turn.priority != Rank::kCalledUp) {
+void Admission::fill(HandlerSlots& slots, std::uint64_t now_ns) {
+  while (!slots.waiting.empty() && slots.taken + std::uint64_t{slots.held} < slots.count) {
+    const Turns::First first = slots.waiting.first(slots.turns);
+    if (first.turn.priority != Rank::kInvited) {
       // Short requests go on meanwhile: the invited one will be first in the queue.
-      const bool needs_slot = !places.line.empty() &&
-                              places.line.at(places.line.first(places.turns).turn).needs_free_slot;
-      const auto holds = places.pace.is_slow() || needs_slot ? Invitation::Holds::kPlace
-                                                             : Invitation::Holds::kNothing;
-      if (!lets_pass(places, places.turns, first, holds)) {
-        places.turns.take(first);
+      const bool needs_slot =
+          !slots.line.empty() && slots.line.at(slots.line.first(slots.turns).turn).needs_free_slot;
+      const auto holds = slots.pace.is_slow() || needs_slot ? Invitation::Holds::kPlace
+                                                            : Invitation::Holds::kNothing;
+      if (!invite_ahead(slots, slots.turns, first, holds)) {
+        slots.turns.take(first);
       } else if (holds == Invitation::Holds::kPlace) {
         continue;
       }
     }
-    MessagePtr message = places.waiting.pop(first.turn);
-    ++places.taken;
-    message->place = static_cast<std::uint32_t>(&places - places_.data());
+    MessagePtr message = slots.waiting.pop(first.turn);
+    ++slots.taken;
+    message->place = static_cast<std::uint32_t>(&slots - slots_.data());
     make_ready(std::move(message), now_ns);
   }
 }
@@ -317,7 +317,8 @@ MessagePtr Admission::fetch(std::uint64_t now_ns) {
   if (ready_.empty() && !is_blocked_ && backlog_.find_nothing(now_ns)) wake();
   if (fetchable() == 0) return nullptr;
   const Turns::First first = ready_.first(turns_);
-  if (first.turn.priority != Rank::kCalledUp && (listed_ == 0 || !lets_any_pass(first, now_ns)))
+  if (first.turn.priority != Rank::kInvited &&
+      (ticket_count_ == 0 || !invite_any_ahead(first, now_ns)))
     turns_.take(first);
   if (holds_ != 0) {
     backlog_.hold(now_ns);
@@ -332,26 +333,26 @@ MessagePtr Admission::fetch(std::uint64_t now_ns) {
 
 void Admission::visit_new(const Visitor& visit) {
   if (!ready_.visit_unmarked(visit, false)) return;
-  for (Places& places : places_)
-    if (!places.waiting.visit_unmarked(visit, true)) return;
+  for (HandlerSlots& slots : slots_)
+    if (!slots.waiting.visit_unmarked(visit, true)) return;
 }
 
-bool Admission::lets_any_pass(const Turns::First& first, std::uint64_t now_ns) {
+bool Admission::invite_any_ahead(const Turns::First& first, std::uint64_t now_ns) {
   const auto holds =
       backlog_.is_slow(now_ns) ? Invitation::Holds::kProgram : Invitation::Holds::kNothing;
-  return std::ranges::any_of(places_, [&](Places& places) {
-    return places.taken + places.waiting.size() + places.invited < places.count &&
-           lets_pass(places, turns_, first, holds);
+  return std::ranges::any_of(slots_, [&](HandlerSlots& slots) {
+    return slots.taken + slots.waiting.size() + slots.invited < slots.count &&
+           invite_ahead(slots, turns_, first, holds);
   });
 }
 
 void Admission::leave(std::uint32_t& place, std::uint64_t bytes, std::uint64_t now_ns) {
   if (place == 0) return;
-  Places& places = places_[std::exchange(place, 0)];
+  HandlerSlots& slots = slots_[std::exchange(place, 0)];
   handled_bytes_ -= bytes;
-  --places.taken;
-  places.pace.step(now_ns);
-  fill(places, now_ns);
+  --slots.taken;
+  slots.pace.step(now_ns);
+  fill(slots, now_ns);
   wake();
 }
 
@@ -372,10 +373,10 @@ std::vector<MessagePtr> Admission::advance(const Filter& may_return, std::uint64
   expire(now_ns);
   std::vector<MessagePtr> taken;
   const bool is_stalled = backlog_.watch(now_ns) || is_blocked_;
-  for (Places& places : places_) {
-    if (places.waiting.empty()) continue;
-    if (is_stalled || places.pace.still_ns(now_ns) >= Pace::kLongNs) {
-      places.waiting.take_out(may_return, taken);
+  for (HandlerSlots& slots : slots_) {
+    if (slots.waiting.empty()) continue;
+    if (is_stalled || slots.pace.still_ns(now_ns) >= Pace::kLongNs) {
+      slots.waiting.take_out(may_return, taken);
     } else {
       watch(now_ns);
     }
@@ -393,8 +394,8 @@ std::vector<MessagePtr> Admission::advance(const Filter& may_return, std::uint64
 std::vector<MessagePtr> Admission::take_all() {
   const auto any = [](const Message&) { return true; };
   std::vector<MessagePtr> taken;
-  for (Places& places : places_)
-    places.waiting.take_out(any, taken);
+  for (HandlerSlots& slots : slots_)
+    slots.waiting.take_out(any, taken);
   backlog_.remove(ready_.size());
   ready_.take_out(any, taken);
   return taken;

@@ -8,10 +8,10 @@
 namespace sluice::agentlib {
 namespace {
 
-Admission::Sender kind_of(const Peer& peer) noexcept {
-  if (peer.supports(agent_feature::kTurns)) return Admission::Sender::kTakesTurns;
-  return peer.supports(agent_feature::kReturns) ? Admission::Sender::kAsksAgain
-                                                : Admission::Sender::kGivesUp;
+Admission::SenderKind kind_of(const Peer& peer) noexcept {
+  if (peer.supports(agent_feature::kTurns)) return Admission::SenderKind::kTakesTurns;
+  return peer.supports(agent_feature::kReturns) ? Admission::SenderKind::kAsksAgain
+                                                : Admission::SenderKind::kGivesUp;
 }
 
 // Whether its sender waits for the handler. A message in parts is confirmed when it has been read.
@@ -57,7 +57,7 @@ void Gatekeeper::take_offer(Peer& peer, const Received& in, const Frame& frame,
       (in.envelope.flags & message_flag::kAllMembers) == 0) {
     const Admission::Verdict verdict = judge_offer(peer, in, frame, now_ns);
     if (!Admission::takes(verdict)) return;
-    history.promises.add(verdict == Admission::Verdict::kMayWait, now_ns);
+    history.accepted_offers.add(verdict == Admission::Verdict::kMayWait, now_ns);
   }
   constexpr std::size_t kMost = 256;
   if (peer.acks().accept_count() < kMost) peer.acks().add_accept(frame.transfer.get());
@@ -72,10 +72,10 @@ Admission::Verdict Gatekeeper::judge_offer(Peer& peer, const Received& in, const
   // A sender that follows no invitation would hold up the line again and again.
   constexpr std::uint64_t kDeafNs = 3 * kNsPerSecond;
   const bool is_deaf = history.invited_ns != 0 && now_ns >= history.invited_ns + kDeafNs &&
-                       kind_of(peer) == Admission::Sender::kTakesTurns;
+                       kind_of(peer) == Admission::SenderKind::kTakesTurns;
   const std::uint64_t age_ns = is_deaf   ? 0
                                : has_age ? (frame.next.get() - 1) * kNsPerMs
-                                         : history.turned_away.age_ns(transfer, now_ns);
+                                         : history.refused_offers.age_ns(transfer, now_ns);
   const OfferTicket ticket{
       .from = peer.id(),
       .transfer = transfer,
@@ -90,7 +90,7 @@ Admission::Verdict Gatekeeper::judge_offer(Peer& peer, const Received& in, const
                         .is_whole = frame.kind() == FrameKind::kPiece},
                        now_ns);
   if (verdict != Admission::Verdict::kRefuse) return verdict;
-  if (!has_age) history.turned_away.note(transfer, now_ns);
+  if (!has_age) history.refused_offers.note(transfer, now_ns);
   refuse_occupied(peer, frame, now_ns);
   return verdict;
 }
@@ -111,7 +111,7 @@ void Gatekeeper::decide_run(Peer& peer, std::uint64_t sent_to, std::uint64_t now
   AdmissionHistory& history = requester_of(peer).history;
   history.may_run = !drain_.is_draining() && !admission_.has_turns_open() &&
                     admission_.wait(sent_to, now_ns) == Wait::kNone;
-  if (history.may_run) history.promises.add(false, now_ns);
+  if (history.may_run) history.accepted_offers.add(false, now_ns);
 }
 
 // ---- Messages.
@@ -152,7 +152,7 @@ bool Gatekeeper::admits(Peer& peer, const Received& in, const Frame& frame, std:
 bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& frame,
                                 std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
-  const bool may_wait = history.promises.keep(now_ns);
+  const bool may_wait = history.accepted_offers.keep(now_ns);
   if (!is_request(frame)) return true;
   const std::uint64_t invited_ns = std::exchange(history.invited_ns, 0);
   if (invited_ns != 0 && now_ns < invited_ns + kNsPerSecond)
@@ -162,10 +162,10 @@ bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& 
                         ? Wait::kLong
                         : admission_.wait(sent_to, now_ns);
   if (wait == Wait::kNone ||
-      (may_wait && (wait == Wait::kShort || kind_of(peer) == Admission::Sender::kGivesUp))) {
+      (may_wait && (wait == Wait::kShort || kind_of(peer) == Admission::SenderKind::kGivesUp))) {
     return true;
   }
-  history.promises.add(false, now_ns);  // the piece may come again
+  history.accepted_offers.add(false, now_ns);  // the piece may come again
   refuse_occupied(peer, frame, now_ns);
   return false;
 }
@@ -215,7 +215,7 @@ bool Gatekeeper::write_invitation(Datagram& out, std::uint64_t now_ns) {
   if (!ticket || peer == nullptr) return false;
   AdmissionHistory& history = requester_of(*peer).history;
   if (history.invited_ns == 0) history.invited_ns = now_ns;
-  history.promises.add(false, now_ns);
+  history.accepted_offers.add(false, now_ns);
   transport_.writer().write_head(out, peer->id(), FrameKind::kAccept, peer, now_ns);
   out.head.envelope.set_class_and_lifetime(ticket->turn.priority, 0);
   out.head.frame.transfer.set(ticket->transfer);

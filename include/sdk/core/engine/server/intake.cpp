@@ -50,7 +50,7 @@ Wait Backlog::wait(std::uint64_t now_ns) noexcept {
   return empty() ? Wait::kNone : pace_.wait(size_, now_ns);
 }
 
-void TurnedAway::note(std::uint64_t transfer, std::uint64_t now_ns) {
+void RefusedOffers::note(std::uint64_t transfer, std::uint64_t now_ns) {
   constexpr std::uint64_t kApartNs = 10 * kNsPerMs;
   constexpr std::size_t kMostMarks = 1024;
   if (!marks_.empty() && transfer <= marks_.back().first) return;
@@ -62,7 +62,7 @@ void TurnedAway::note(std::uint64_t transfer, std::uint64_t now_ns) {
   marks_.emplace_back(transfer, now_ns);
 }
 
-std::uint64_t TurnedAway::age_ns(std::uint64_t transfer, std::uint64_t now_ns) const noexcept {
+std::uint64_t RefusedOffers::age_ns(std::uint64_t transfer, std::uint64_t now_ns) const noexcept {
   const auto mark =
       std::ranges::lower_bound(marks_, transfer, {}, [](const auto& one) { return one.first; });
   return mark == marks_.end() ? 0 : now_ns - std::min(now_ns, mark->second);

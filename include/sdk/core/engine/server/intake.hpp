@@ -32,12 +32,14 @@ class Pace {
   }
   // For how long the queue has not moved.
   std::uint64_t still_ns(std::uint64_t now_ns) noexcept;
+  // Estimates the wait for `steps` more steps. The first `hidden_ns` of it do not count.
   Wait wait(std::size_t steps, std::uint64_t now_ns, std::uint64_t hidden_ns = 0) noexcept;
   bool is_slow() const noexcept { return each_ns_ > kUnnoticedNs; }
 
  private:
   std::uint64_t each_ns_;
-  std::uint64_t since_ns_ = 0;  // begin of the present measurement
+  // When the current measurement began.
+  std::uint64_t since_ns_ = 0;
   std::uint64_t stepped_ns_ = 0;
   std::uint64_t steps_ = 0;
 };
@@ -84,17 +86,21 @@ class Backlog {
  private:
   Pace pace_{0};
   std::size_t size_ = 0;
+  // How many messages may be invited or unfetched at a time.
   std::size_t window_ = 1;
-  std::size_t fetched_ = 0;  // since the program was last idle
+  // How many messages the program has fetched since it was last idle.
+  std::size_t fetched_ = 0;
   std::uint64_t fetched_ns_ = 0;
+  // The program counts as stalled if it fetches nothing for this long.
   std::uint64_t patience_ns_ = Pace::kLongNs;
   bool is_stalled_ = false;
-  bool has_fetched_ = true;  // since the last stall
+  // The program has fetched a message since its last stall.
+  bool has_fetched_ = true;
 };
 
 // The offers of another agent that were turned away. Only for agents of release 0.2.0, whose offers
 // do not state their age.
-class TurnedAway {
+class RefusedOffers {
  public:
   void note(std::uint64_t transfer, std::uint64_t now_ns);
   // For how long an offer has been made at least. An agent numbers its offers in order, so a few
@@ -106,7 +112,7 @@ class TurnedAway {
 };
 
 // The offers of another agent that were accepted, and whose messages are still to come.
-class Promises {
+class AcceptedOffers {
  public:
   // `may_wait`: the message is taken even if no handler is free.
   void add(bool may_wait, std::uint64_t now_ns) noexcept {

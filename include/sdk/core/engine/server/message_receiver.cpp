@@ -94,7 +94,7 @@ void MessageReceiver::deliver(Peer& peer, const Received& in, const Frame& frame
   message->flags = wants_reply ? SLUICE_ANSWER_WANTED : 0;
   if (has_more) return streams_.start(added, std::move(message));
   // Only an invitation reserves a slot while the fragments arrive.
-  if (needs_free_slot(*message) && message->turn.priority != Rank::kCalledUp &&
+  if (needs_free_slot(*message) && message->turn.priority != Rank::kInvited &&
       !admission_.can_start_now(message->sent_to))
     return void(handlers_.return_unfetched(*message, "the worker has no free slot"));
   admission_.add(std::move(message), now_ns);

@@ -16,8 +16,8 @@ namespace sluice::agentlib {
 
 // The Gatekeeper's memory of its answers to the agent.
 struct AdmissionHistory {
-  Promises promises;
-  TurnedAway turned_away;
+  AcceptedOffers accepted_offers;
+  RefusedOffers refused_offers;
   std::uint64_t invited_ns = 0;  // the time of the first unanswered invitation, or 0
   std::uint64_t answer_ns = 0;   // how long the agent last needed to follow an invitation
   // Until this time, late copies of the packets up to `refused_packet` are refused as well.

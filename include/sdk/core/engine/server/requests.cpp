@@ -45,7 +45,7 @@ void Requests::send_reply(Request& request, Payload&& payload, std::uint8_t flag
       (flags & (frame_flag::kLastPart | frame_flag::kError)) == frame_flag::kLastPart &&
       !drain_.is_draining() && !admission_.has_turns_open()) {
     message->flags |= frame_flag::kAgain;
-    requester_of(peer).history.promises.add(false, inputs_.now_ns);
+    requester_of(peer).history.accepted_offers.add(false, inputs_.now_ns);
   }
   // SDKs fail the handlers that outlast a shutdown in several ways. A sender that schedules
   // its own retries must not count those as failures of the request.

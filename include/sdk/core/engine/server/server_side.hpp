@@ -47,7 +47,7 @@ class ServerSide {
     records_.deliver_all(peer);
     Requester& requester = requester_of(peer);
     requester.early = {};
-    requester.history.turned_away = {};
+    requester.history.refused_offers = {};
     requester.history.refused_until_ns = 0;
   }
 

@@ -46,7 +46,7 @@ void Shutdown::end_drain() {
   check_ns_ = kNever;
   drain_.posts_until_ns = 0;
   drain_.is_drained = true;
-  tally_.hurry();
+  tally_.expedite_warning();
   for (Peer* peer : transport_.peers().all())
     records_.deliver_all(*peer);
   for (const MessagePtr& message : admission_.take_all())
@@ -72,7 +72,7 @@ bool Shutdown::has_requests() const {
 bool Shutdown::has_traffic(const Peer& peer, std::uint64_t now_ns) {
   // A message that follows an accepted offer must meet a refusal, not silence: only then does its
   // sender know that it may ask another replica.
-  return requester_of(peer).history.promises.is_open(now_ns) || is_receiving(peer, now_ns) ||
+  return requester_of(peer).history.accepted_offers.is_open(now_ns) || is_receiving(peer, now_ns) ||
          is_replying(peer, now_ns);
 }
 

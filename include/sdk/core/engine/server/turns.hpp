@@ -20,21 +20,23 @@
 
 namespace sluice::agentlib {
 
-// Decides who is next at one door, and remembers how often the oldest was passed over there.
+// Chooses the next entry of a queue by priority and age. It counts how often the oldest entry was
+// passed over, so that none starves.
 class Turns {
  public:
-  // The best of several turns.
+  // The best candidate so far.
   struct First {
     Rank turn;
-    std::uint64_t oldest_ns = kNever;  // of all; kNever: there is none
+    // When the oldest of all candidates began to wait, or kNever if there is none.
+    std::uint64_t oldest_ns = kNever;
   };
 
-  // Returns whether `other` is the new first.
+  // Merges `other` into `first`, and returns whether `other` is the better candidate.
   bool compare(First& first, const First& other) const noexcept {
     const Rank& ours = first.turn;
-    const bool is_called_up = std::max(ours.priority, other.turn.priority) == Rank::kCalledUp;
+    const bool is_invited = std::max(ours.priority, other.turn.priority) == Rank::kInvited;
     const bool by_age =
-        (passed_ >= kMostPassed && !is_called_up) || other.turn.priority == ours.priority;
+        (passed_ >= kMostPassed && !is_invited) || other.turn.priority == ours.priority;
     const bool is_before =
         first.oldest_ns == kNever ||
         (by_age ? other.turn.since_ns < ours.since_ns : other.turn.priority > ours.priority);
@@ -42,6 +44,7 @@ class Turns {
     first.oldest_ns = std::min(first.oldest_ns, other.oldest_ns);
     return is_before;
   }
+  // Call this when the candidate is served.
   void take(const First& first) noexcept {
     passed_ = first.turn.since_ns == first.oldest_ns ? 0 : passed_ + 1;
   }
@@ -107,7 +110,7 @@ class MessageQueue {
   }
 
  private:
-  std::array<Fifo<MessagePtr, 1024>, Rank::kCalledUp + 1> levels_;
+  std::array<Fifo<MessagePtr, 1024>, Rank::kInvited + 1> levels_;
   std::uint32_t used_ = 0;  // bit n: levels_[n] is not empty
   std::size_t size_ = 0;
 };
@@ -117,12 +120,15 @@ struct OfferTicket {
   Id from;
   std::uint64_t transfer = 0;
   Rank turn;
-  std::uint64_t until_ns = 0;    // unless the offer comes again
-  std::uint64_t answer_ns = 0;   // that its sender needs to follow an invitation
+  // The ticket expires at this time, unless the offer is repeated.
+  std::uint64_t until_ns = 0;
+  // How long the sender needs to follow an invitation.
+  std::uint64_t answer_ns = 0;
   bool needs_free_slot = false;  // The request must not wait at this agent.
 };
 
-class Line {
+// The tickets for one handler, ordered by priority and age.
+class TicketQueue {
  public:
   bool empty() const noexcept { return tickets_.empty(); }
   std::size_t size() const noexcept { return tickets_.size(); }

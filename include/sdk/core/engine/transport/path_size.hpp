@@ -18,7 +18,7 @@ class PathSize {
   static constexpr std::uint32_t kNarrow = 1280 - 48;
   static constexpr std::uint32_t kLeast = 576 - 28;
 
-  // Longer datagrams are tried again after a time, unless not even the shorter ones have arrived.
+  // Returns the largest datagram to send. A limit expires, unless even shorter datagrams are lost.
   std::uint32_t most(std::uint64_t now_ns) const noexcept {
     return now_ns < until_ns_ || blocked_ != 0 ? most_ : UINT32_MAX;
   }
@@ -68,12 +68,14 @@ class PathSize {
   std::uint32_t most_ = UINT32_MAX;
   std::uint32_t too_long_ = 0;
   std::uint32_t blocked_ = 0;
-  std::uint32_t times_ = 0;  // that the size was lowered since too_long_ last arrived
-  std::uint32_t lost_ = 0;   // the longest of the datagrams that count in losses_
+  // How often the limit was lowered since a datagram of `too_long_` bytes last arrived.
+  std::uint32_t times_ = 0;
+  std::uint32_t lost_ = 0;  // the longest of the datagrams that count in losses_
   std::uint32_t losses_ = 0;
   std::uint32_t passed_ = 0;     // the longest datagram that has arrived
   std::uint64_t passed_ns_ = 0;  // when the last of these was sent
-  std::uint64_t sent_ns_ = 0;    // of the last lost one
+  // When the latest lost datagram was sent.
+  std::uint64_t sent_ns_ = 0;
   std::uint64_t narrowed_ns_ = 0;
   std::uint64_t until_ns_ = 0;
 };

@@ -90,7 +90,7 @@ void Sender::begin_waiting() {
 void Sender::leave_lane(Outgoing& message) {
   const auto at = lanes_.find(message.sequence());
   if (at == lanes_.end()) return;
-  Lane& lane = at->second;
+  SequenceQueue& lane = at->second;
   if (!std::exchange(message.is_leader, false)) {
     lane.behind.erase_if([&](const Outgoing* other) { return other == &message; });
   } else if (lane.behind.empty()) {

@@ -212,7 +212,7 @@ class Sender {
 
   // The messages of a sequence would only delay each other by taking turns. While one of them has
   // bytes that were never sent, later ones do not begin. Retransmissions never wait here.
-  struct Lane {
+  struct SequenceQueue {
     Outgoing* leader = nullptr;
     Fifo<Outgoing*> behind;
   };
@@ -255,7 +255,7 @@ class Sender {
   std::vector<std::unique_ptr<Outgoing>> messages_;
   Fifo<Outgoing*> ready_;    // messages with something to send, in turns
   Fifo<Outgoing*> waiting_;  // messages without a number yet
-  std::map<Outgoing::Sequence, Lane> lanes_;
+  std::map<Outgoing::Sequence, SequenceQueue> lanes_;
   TransferNumbers numbers_;
   Fifo<Sent> log_;             // by packet number; the first one is in flight
   std::uint32_t next_packet_;  // number of the packet behind the log

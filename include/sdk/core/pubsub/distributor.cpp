@@ -1,4 +1,4 @@
-#include "sdk/core/pubsub/dispatcher.hpp"
+#include "sdk/core/pubsub/distributor.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -35,7 +35,7 @@ bool is_recipient(const OutgoingRecord& record, const Id& agent) {
 
 }  // namespace
 
-Dispatcher::Route& Dispatcher::route_to(const Id& subscriber) {
+Distributor::Route& Distributor::route_to(const Id& subscriber) {
   const auto [at, is_new] = routes_.try_emplace(subscriber, subscriber);
   if (is_new) {
     // Short-lived publishers must not all begin with the same member of a group.
@@ -46,7 +46,7 @@ Dispatcher::Route& Dispatcher::route_to(const Id& subscriber) {
 }
 
 // Also notices the recovery of a subscriber.
-bool Dispatcher::is_troubled(Route& route) {
+bool Distributor::is_unresponsive(Route& route) {
   if (!route.trouble) return false;
   const ReceiverStatus status = engine_.receiver_status(route.subscriber());
   if (status.has_answered && status.heard_ns > route.trouble_ns &&
@@ -56,13 +56,13 @@ bool Dispatcher::is_troubled(Route& route) {
   return route.trouble.has_value();
 }
 
-std::size_t Dispatcher::stated_backlog(const Route& route) const {
+std::size_t Distributor::stated_backlog(const Route& route) const {
   return engine_.receiver_status(route.subscriber()).queue.backlog;
 }
 
 // A member that gets no records needs probes to show its recovery. A probe must not precede a
 // record: if the member has restarted, the answer would leave that record's delivery in doubt.
-void Dispatcher::probe_if_avoided(Route& route) {
+void Distributor::probe_if_avoided(Route& route) {
   if (route.backlog() != 0 || now_ns_ < route.probed_ns + (20 * kNsPerMs) ||
       (!route.trouble && stated_backlog(route) == 0))
     return;
@@ -72,14 +72,14 @@ void Dispatcher::probe_if_avoided(Route& route) {
 
 // Members take turns, unless they have a backlog. A retry needs a responsive one that was not
 // tried.
-const Subscriber* Dispatcher::choose(const OutgoingRecord& record, std::uint64_t group,
-                                     bool is_retry) {
+const Subscriber* Distributor::choose(const OutgoingRecord& record, std::uint64_t group,
+                                      bool is_retry) {
   const Subscriber* best = nullptr;
   std::tuple<bool, bool, std::size_t, std::uint64_t> best_rank;
   for (const Subscriber& member :
        std::ranges::equal_range(record.audience->subscribers, group, {}, &Subscriber::group)) {
     Route& route = route_to(member.agent);
-    const std::tuple rank(member.is_unreachable, is_troubled(route),
+    const std::tuple rank(member.is_unreachable, is_unresponsive(route),
                           route.backlog() + stated_backlog(route), route.turn);
     if (is_retry && (member.is_unreachable || route.trouble || is_recipient(record, member.agent)))
       continue;
@@ -95,7 +95,7 @@ const Subscriber* Dispatcher::choose(const OutgoingRecord& record, std::uint64_t
   return best;
 }
 
-void Dispatcher::add(const RecordPtr& record, std::uint64_t recalls, std::uint64_t now_ns) {
+void Distributor::add(const RecordPtr& record, std::uint64_t recalls, std::uint64_t now_ns) {
   now_ns_ = now_ns;
   recalls_ = recalls;
   review_ns_ = std::min(review_ns_, record->deadline_ns);
@@ -110,7 +110,7 @@ void Dispatcher::add(const RecordPtr& record, std::uint64_t recalls, std::uint64
   }
 }
 
-void Dispatcher::begin(const RecordPtr& record, const Subscriber& to) {
+void Distributor::begin(const RecordPtr& record, const Subscriber& to) {
   ++record->publication->open;
   ++awaited_;
   Delivery delivery{record, to.group};
@@ -129,25 +129,25 @@ void Dispatcher::begin(const RecordPtr& record, const Subscriber& to) {
     route.grace_ns = now_ns_ + (20 * kNsPerMs) + (2 * engine_.router().farthest_ns());
     review_ns_ = std::min(review_ns_, route.grace_ns);
   }
-  if (is_troubled(route) && route.trouble && now_ns_ >= route.grace_ns)
+  if (is_unresponsive(route) && route.trouble && now_ns_ >= route.grace_ns)
     report(delivery, to.agent, still_unresponsive(*route.trouble));
   queue(route, std::move(delivery));
 }
 
-void Dispatcher::queue(Route& route, Delivery delivery) {
+void Distributor::queue(Route& route, Delivery delivery) {
   route.used_ns = now_ns_;
   route.recalls = recalls_;
   route.queue().push(std::move(delivery));
   make_ready(route);
 }
 
-void Dispatcher::make_ready(Route& route) {
+void Distributor::make_ready(Route& route) {
   if (!route.queue().empty() && !std::exchange(route.is_ready, true)) ready_.push(&route);
 }
 
 // ---- Outcomes.
 
-void Dispatcher::report(Delivery& delivery, const Id& subscriber, const Failure& outcome) {
+void Distributor::report(Delivery& delivery, const Id& subscriber, const Failure& outcome) {
   if (std::exchange(delivery.is_reported, true)) return;
   Publication& publication = *delivery.record->publication;
   if (!delivery.record->is_queued) {
@@ -160,20 +160,20 @@ void Dispatcher::report(Delivery& delivery, const Id& subscriber, const Failure&
 }
 
 // The program is warned, unless it gets the reason as the result of its call.
-void Dispatcher::drop(Delivery& delivery, const Id& subscriber, const Failure& why) {
+void Distributor::drop(Delivery& delivery, const Id& subscriber, const Failure& why) {
   if (delivery.is_reported || delivery.record->is_queued)
     engine_.tally().lose(Counter::kDroppedRecords);
   report(delivery, subscriber, why);
 }
 
-void Dispatcher::count_dropped() noexcept {
+void Distributor::count_dropped() noexcept {
   engine_.tally().lose(Counter::kDroppedRecords);
   ++unconfirmed_;
 }
 
 // The members of a group may have changed since a record was published, so they are looked up
 // again.
-void Dispatcher::pass_on_returned() {
+void Distributor::reassign_returned() {
   while (!returned_.empty()) {
     OutgoingRecord& record = *returned_.front().delivery.record;
     const std::uint64_t since_ns = returned_.front().since_ns;
@@ -197,7 +197,7 @@ void Dispatcher::pass_on_returned() {
   }
 }
 
-void Dispatcher::take_ended(const Event& event) {
+void Distributor::take_ended(const Event& event) {
   auto& route = static_cast<Route&>(*static_cast<Feed*>(event.user));
   const Failure& failure = event.failure;
   Feed::Sent sent = route.take_ended(event.id);
@@ -231,10 +231,10 @@ void Dispatcher::take_ended(const Event& event) {
 }
 
 // Ends the waits for an unresponsive subscriber, and drops queued records that are too old.
-void Dispatcher::review(Route& route) {
+void Distributor::review(Route& route) {
   if (now_ns_ < route.grace_ns) review_ns_ = std::min(review_ns_, route.grace_ns);
   std::optional<Failure> trouble;
-  if (is_troubled(route) && now_ns_ >= route.grace_ns)
+  if (is_unresponsive(route) && now_ns_ >= route.grace_ns)
     trouble = route.trouble.transform(still_unresponsive);
   const Failure late =
       unsent(SLUICE_TIMEOUT, "the call timed out before the record could be sent to this agent");
@@ -264,7 +264,7 @@ void Dispatcher::review(Route& route) {
   }
 }
 
-void Dispatcher::review_all() {
+void Distributor::review_all() {
   std::erase_if(routes_, [this](const auto& entry) {
     const Route& route = entry.second;
     return route.backlog() == 0 && !route.is_ready && now_ns_ >= route.used_ns + kIdleRouteNs;
@@ -276,7 +276,7 @@ void Dispatcher::review_all() {
 
 // A record for thousands of subscribers must not overflow the socket. Calls that stay open for long
 // do not count, or dead subscribers would block the others.
-void Dispatcher::advance(std::uint64_t now_ns) {
+void Distributor::advance(std::uint64_t now_ns) {
   constexpr std::size_t kMaxBurst = 256;
   now_ns_ = now_ns;
   if (now_ns >= refill_ns_) {
@@ -287,7 +287,7 @@ void Dispatcher::advance(std::uint64_t now_ns) {
     while (!ended_.empty())
       take_ended(ended_.pop());
     if (now_ns >= review_ns_) review_all();
-    pass_on_returned();
+    reassign_returned();
     if (ready_.empty() || burst_ == kMaxBurst) return;
     Route& route = *ready_.pop();
     route.is_ready = false;
@@ -298,7 +298,7 @@ void Dispatcher::advance(std::uint64_t now_ns) {
 }
 
 // Records in flight are given up only if they are stuck.
-bool Dispatcher::shed(std::uint64_t now_ns) {
+bool Distributor::shed(std::uint64_t now_ns) {
   const auto may_drop = [](const Delivery& delivery) {
     return delivery.is_reported || delivery.record->is_queued;
   };
@@ -331,7 +331,7 @@ bool Dispatcher::shed(std::uint64_t now_ns) {
   return true;
 }
 
-void Dispatcher::close(std::uint64_t now_ns) {
+void Distributor::close(std::uint64_t now_ns) {
   const Failure closed = unsent(SLUICE_CLOSED, "the agent was closed");
   advance(now_ns);
   while (!returned_.empty()) {

@@ -14,12 +14,12 @@
 
 namespace sluice::agentlib {
 
-class Dispatcher {
+class Distributor {
  public:
   // Returns a record's audience as of a later time, or null while that is being looked up.
   using FindAudience = std::function<AudiencePtr(const OutgoingRecord&, std::uint64_t time_ns)>;
 
-  Dispatcher(Engine& engine, FindAudience find_audience)
+  Distributor(Engine& engine, FindAudience find_audience)
       : engine_(engine), find_audience_(std::move(find_audience)) {}
 
   // The record must have its audience. `recalls` changes whenever subscriptions have changed.
@@ -34,22 +34,27 @@ class Dispatcher {
   bool shed(std::uint64_t now_ns);
   // Gives up all records.
   void close(std::uint64_t now_ns);
-  // Whether anybody waits for a delivery.
+  // Returns whether any publication or flush still waits for a delivery.
   bool is_awaited() const noexcept { return awaited_ != 0; }
-  // These return what has happened since their last call.
+  // Returns how many deliveries of queued records have gone unconfirmed since the last call.
   std::uint64_t take_unconfirmed() noexcept { return std::exchange(unconfirmed_, 0); }
+  // Returns whether a Publication has been completed since the last call.
   bool take_finished() noexcept { return std::exchange(has_finished_, false); }
 
  private:
+  // The queue and the health of one subscriber.
   struct Route : Feed {
     using Feed::Feed;
 
-    std::optional<Failure> trouble;  // why nobody waits for this subscriber
+    // The failure that has marked the subscriber as unresponsive, and when it occurred.
+    std::optional<Failure> trouble;
     std::uint64_t trouble_ns = 0;
     std::uint64_t probed_ns = 0;
     std::uint64_t grace_ns = 0;  // Until then, records are awaited in spite of the trouble.
+    // When a record was last queued, and the value of `recalls_` at that time.
     std::uint64_t used_ns = 0;
-    std::uint64_t recalls = 0;  // at that time
+    std::uint64_t recalls = 0;
+    // The highest OutgoingRecord::number that was queued.
     std::uint64_t last_record = 0;
     std::uint64_t turn = 0;  // when it was last chosen for a group
     bool is_ready = false;   // It is in `ready_`.
@@ -64,17 +69,24 @@ class Dispatcher {
   };
 
   Route& route_to(const Id& subscriber);
-  bool is_troubled(Route& route);
+  bool is_unresponsive(Route& route);
+  // Returns the queue length that a slow subscriber has reported.
   std::size_t stated_backlog(const Route& route) const;
+  // Probes a group member that gets no records, to notice its recovery.
   void probe_if_avoided(Route& route);
+  // Returns the group's least loaded member. For a retry, returns null if no untried one responds.
   const Subscriber* choose(const OutgoingRecord& record, std::uint64_t group, bool is_retry);
   void begin(const RecordPtr& record, const Subscriber& to);
   void queue(Route& route, Delivery delivery);
   void make_ready(Route& route);
+  // Records the outcome of a delivery in its Publication, unless it already has one.
   void report(Delivery& delivery, const Id& subscriber, const Failure& outcome);
+  // Like report(), for a delivery that is given up. It also counts the loss.
   void drop(Delivery& delivery, const Id& subscriber, const Failure& why);
-  void pass_on_returned();
+  // Sends the records in `returned_` to other members of their groups.
+  void reassign_returned();
   void take_ended(const Event& event);
+  // Stops waiting for an unresponsive subscriber, and drops its expired records.
   void review(Route& route);
   void review_all();
 
@@ -88,11 +100,13 @@ class Dispatcher {
   std::uint64_t recalls_ = 0;
   std::uint64_t review_ns_ = kNever;
   std::size_t burst_ = 0;  // calls that have begun recently and are still open
+  // When `burst_` is reset.
   std::uint64_t refill_ns_ = 0;
   std::uint64_t turns_ = UINT32_MAX;
+  // The number of deliveries that have no outcome yet.
   std::size_t awaited_ = 0;
-  std::uint64_t unconfirmed_ = 0;  // deliveries of queued records
-  bool has_finished_ = false;      // a Publication
+  std::uint64_t unconfirmed_ = 0;
+  bool has_finished_ = false;
 };
 
 }  // namespace sluice::agentlib
