@@ -10,17 +10,6 @@ namespace {
 constexpr std::string_view kNotBegun = "the other agent could not begin this request";
 }
 
-MessagePtr Handlers::fetch() {
-  admission_.resume();
-  while (!events_.precedes(admission_.ready())) {
-    MessagePtr message = admission_.fetch(inputs_.now_ns);
-    if (!message) break;
-    if (mark_fetched(*message) && !(access_.has_lists() && drop_if_denied(*message)))
-      return message;
-  }
-  return nullptr;
-}
-
 bool Handlers::mark_fetched(Message& message) {
   memory_.release(message.size);
   if (message.id == 0) {

@@ -33,7 +33,16 @@ class Handlers {
     admission_.add(std::move(message), inputs_.now_ns);
   }
   // Returns the next message for a handler, or null if there is none or an event comes first.
-  MessagePtr fetch();
+  [[gnu::always_inline]] MessagePtr fetch() {
+    admission_.resume();
+    while (!events_.precedes(admission_.ready())) {
+      MessagePtr message = admission_.fetch(inputs_.now_ns);
+      if (!message) break;
+      if (mark_fetched(*message) && !(access_.has_lists() && drop_if_denied(*message)))
+        return message;
+    }
+    return nullptr;
+  }
   // Sends a reply or a chunk, depending on the sluice_flag values. After kFull with
   // SLUICE_DONT_WAIT, an event reports room. `code` is the handler's error code for SLUICE_REFUSE.
   ReplyOutcome reply(std::uint64_t id, Payload& payload, std::uint32_t flags,

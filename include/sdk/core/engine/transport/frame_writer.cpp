@@ -45,6 +45,7 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
 
 void FrameWriter::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer,
                              std::uint64_t now_ns) {
+  const EngineOptions& options = inputs_.options;
   out = Datagram{};
   Envelope& e = out.head.envelope;
   e.version_and_length = kVersionAndLength;
@@ -52,19 +53,19 @@ void FrameWriter::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* 
   e.set_class_and_lifetime(SLUICE_NORMAL_PRIORITY, 0);
   e.hop_limit = 16;
   e.payload_length.set(sizeof(Frame));
-  e.tenant.set(inputs_.options.tenant);
+  e.tenant.set(options.tenant);
   e.message_type.set(agent_frame::kMessageType);
   e.destination = to;
-  e.source = inputs_.options.self;
+  e.source = options.self;
   e.routing_key = load<Big64>(to.bytes.data());
-  e.timestamp_ns.set(now_ns + inputs_.options.epoch_ns);
+  e.timestamp_ns.set(now_ns + options.epoch_ns);
   Frame& f = out.head.frame;
   f.version_and_kind =
       static_cast<std::uint8_t>(agent_frame::kVersion << 4 | std::to_underlying(kind));
-  f.incarnation.set(inputs_.options.incarnation);
+  f.incarnation.set(options.incarnation);
   f.credit.set(peers_.credit());
   const std::uint32_t features =
-      inputs_.options.features |
+      options.features |
       inputs_.router.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
       (peer == nullptr ? 0 : peer->requested_timeout_s() << agent_feature::kPatienceShift);
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);

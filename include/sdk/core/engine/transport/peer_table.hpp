@@ -19,7 +19,7 @@ class PeerTable {
   PeerTable(const EngineInputs& inputs, MemoryBudget& memory) : inputs_(inputs), memory_(memory) {}
 
   // Returns null if the agent is not known.
-  Peer* find(const Id& id) const {
+  [[gnu::always_inline]] Peer* find(const Id& id) const {
     return last_found_ != nullptr && last_found_->id() == id ? last_found_ : look_up(id);
   }
   // Returns null if the agent is new and EngineOptions::max_peers is reached.

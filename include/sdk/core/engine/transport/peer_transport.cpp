@@ -109,18 +109,6 @@ Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame, 
   return peers_.find_or_add(envelope.source, now_ns);
 }
 
-void PeerTransport::take_features(Peer& peer, const Frame& frame) const noexcept {
-  if (frame.heard.get() == 0) {
-    peer.take_features(static_cast<std::uint32_t>(frame.map.get()));
-  } else if (frame.kind() == FrameKind::kAck || frame.kind() == FrameKind::kAccept) {
-    peer.take_features(frame.extra.get());
-  } else if (!peer.knows_features() && inputs_.options.compresses &&
-             frame.kind() == FrameKind::kPiece) {
-    peer.pending().probe =
-        true;  // A quick reply has replaced the acknowledgement with the features.
-  }
-}
-
 void PeerTransport::take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
                                          std::uint64_t now_ns, Sender::Arrived& arrived) {
   peer.note_recognition(frame.heard.get() != 0 ? envelope.timestamp_ns.get() : 0);

@@ -67,7 +67,17 @@ class PeerTransport {
   Peer* admit_sender(const Envelope& envelope, const Frame& frame, bool expects_list,
                      std::uint64_t now_ns);
   // Reads the features that a frame states, or asks for them if they are needed.
-  void take_features(Peer& peer, const Frame& frame) const noexcept;
+  void take_features(Peer& peer, const Frame& frame) const noexcept {
+    if (frame.heard.get() == 0) {
+      peer.take_features(static_cast<std::uint32_t>(frame.map.get()));
+    } else if (frame.kind() == FrameKind::kAck || frame.kind() == FrameKind::kAccept) {
+      peer.take_features(frame.extra.get());
+    } else if (!peer.knows_features() && inputs_.options.compresses &&
+               frame.kind() == FrameKind::kPiece) {
+      peer.pending().probe =
+          true;  // A quick reply has replaced the acknowledgement with the features.
+    }
+  }
   // Reads the acknowledgement in a frame that names this agent's process, and appends the messages
   // that have now arrived completely.
   static void take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
