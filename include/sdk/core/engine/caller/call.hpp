@@ -1,0 +1,162 @@
+// A message that the program sends, from its submission until its outcome is known. Each state owns
+// the fields that have a meaning only there. The manual's design page has the state diagram. Only
+// the caller part uses it; one thread.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <utility>
+#include <variant>
+
+#include "sdk/core/engine/caller/call_options.hpp"
+#include "sdk/core/engine/caller/callee.hpp"
+#include "sdk/core/engine/caller/fan_out.hpp"
+#include "sdk/core/engine/caller/replica_selection.hpp"
+#include "sdk/core/engine/caller/runs.hpp"
+
+namespace sluice::agentlib {
+
+// The chunks of a streamed request after its first one.
+struct Upload {
+  Fifo<std::unique_ptr<Outgoing>> waiting;  // They wait until the first chunk has arrived.
+  std::uint32_t next_part = 1;
+  // The number and size of the unacknowledged chunks, including those that wait.
+  std::uint32_t parts_on_way = 0;
+  std::uint64_t bytes_on_way = 0;
+  std::uint64_t key = 0;    // the routing key of all chunks
+  bool has_ended = false;   // The program has written the last chunk.
+  bool wants_room = false;  // The program waits for SLUICE_EVENT_WRITABLE.
+};
+
+// A call is in this state only while the engine starts an attempt.
+struct Starting {};
+// The router has not resolved the call's expression yet.
+struct Resolving {};
+// A call to one agent waits for first contact, for the agent's features, or for its next process.
+struct Connecting : Offer {
+  std::uint64_t first_contact = 0;  // orders the calls that need no acceptance; otherwise 0
+};
+// The receiver accepts only whole messages, so the call waits for the program's last chunk.
+struct Buffering {};
+
+// The agent that the call has chosen.
+struct Receiver {
+  Peer* peer = nullptr;
+  std::uint64_t transfer = 0;  // is 0 until the first piece is sent
+  std::uint64_t heard_ns = 0;  // is 0 until the receiver shows that it has some of the message
+};
+struct Sending : Receiver {
+  Outgoing* message = nullptr;  // is null only while the call leaves this state
+  std::uint32_t offers = 0;     // how many offers preceded the receiver's acceptance
+};
+// The receiver has the message or its first chunk. Further chunks are sent in this state.
+struct AwaitingReply : Receiver {
+  PartsIn reply = {};
+};
+
+// What a call has learned in its attempts. This decides about further attempts, and explains its
+// failure.
+struct Attempts {
+  std::uint64_t order = 0;       // numbers the agent's calls in the order of submission
+  std::uint64_t first_ns = 0;    // determines the call's place in the queues of replicas
+  std::uint64_t started_ns = 0;  // when the current attempt began
+  std::uint64_t queued_ns = 0;   // Until then, the latest piece waited behind other messages.
+  std::uint64_t missing_ns = 0;  // is 0 until a router reports that it cannot deliver the call
+  std::uint32_t rejections = 0;  // Each one lengthens the back-off and changes the routing key.
+  std::uint32_t free_rejections = 0;          // This many do not count against the retry limit.
+  NoticeReason notice = NoticeReason::kNone;  // the latest report of a router
+  bool was_busy = false;                      // The latest agent had no capacity.
+  bool may_have_run = false;                  // A handler may have started in an earlier attempt.
+};
+
+struct Call final : MessageSource, Timed, InBlock {
+  explicit Call(CallOptions&& given) : options(std::move(given)) {}
+
+  CallOptions options;
+  std::uint64_t id = 0;
+  std::variant<Starting, Resolving, Connecting, ReplicaSelection, FanOut, Buffering, Sending,
+               AwaitingReply>
+      state;
+  Attempts attempts;
+  Run run;
+  std::unique_ptr<Upload> upload;          // is null unless the request is a stream
+  std::uint64_t own_deadline_ns = kNever;  // the deadline before the parent's was applied
+  std::uint64_t collector = 0;             // the call to all replicas that gets the events, or 0
+  std::uint32_t unread_parts = 0;          // the reply's chunks that the program has not fetched
+  bool has_parts = false;                  // Chunks of the reply have gone to the program.
+  bool is_idempotent = false;
+  bool is_orphan = false;  // Nobody waits for the parent request any more.
+  bool is_queued = false;  // An offer waits in the OfferSender's queue.
+
+  // Each of these returns null if the call is in another state.
+  template <class State>
+  State* as() noexcept {
+    return std::get_if<State>(&state);
+  }
+  template <class State>
+  const State* as() const noexcept {
+    return std::get_if<State>(&state);
+  }
+  const Offer* offer() const noexcept {
+    if (const Offer* found = as<ReplicaSelection>()) return found;
+    if (const Offer* found = as<Connecting>()) return found;
+    return as<FanOut>();
+  }
+  const Receiver* receiver() const noexcept {
+    if (const Receiver* found = as<Sending>()) return found;
+    return as<AwaitingReply>();
+  }
+  Offer* offer() noexcept { return const_cast<Offer*>(std::as_const(*this).offer()); }
+  Receiver* receiver() noexcept { return const_cast<Receiver*>(std::as_const(*this).receiver()); }
+  Peer* peer() const noexcept { return receiver() != nullptr ? receiver()->peer : nullptr; }
+
+  template <class State>
+  bool is() const noexcept {
+    return std::holds_alternative<State>(state);
+  }
+  std::uint64_t first_contact() const noexcept {
+    return is<Connecting>() ? as<Connecting>()->first_contact : 0;
+  }
+  bool wants_reply() const noexcept { return has(SLUICE_ANSWER_WANTED); }
+  // Returns whether the call waits for a free handler, rather than in the receiver's queue.
+  bool takes_turns() const noexcept { return wants_reply() || upload; }
+  bool is_one_way_by_name() const noexcept {
+    return !takes_turns() && !options.to.capability && !options.handler;
+  }
+  std::uint8_t priority() const noexcept {
+    return options.priority.value_or(SLUICE_NORMAL_PRIORITY);
+  }
+  // Returns the size of the header options in the first fragment.
+  std::uint32_t option_bytes() const noexcept {
+    constexpr std::size_t kRoom = 15 * kHeaderUnitBytes - kEnvelopeBytes - sizeof(SealOption);
+    const auto given = static_cast<std::uint32_t>(options.header_option.size());
+    return given + (options.trace ? trace_option_bytes(*options.trace, kRoom - given) : 0);
+  }
+  bool has(std::uint32_t flag) const noexcept { return (options.flags & flag) != 0; }
+  // Returns after how much silence the receiver counts as lost.
+  std::uint64_t silence_ns() const noexcept {
+    return options.silence_ns != 0 ? options.silence_ns : limits::kSilenceNs;
+  }
+  // Returns the time until the deadline as frames state it, which is 0 without a deadline.
+  std::uint32_t left_ms(std::uint64_t now_ns) const noexcept;
+  // Sends a progress event to the observer, if there is one.
+  void report_progress() const {
+    if (options.observer != nullptr) options.observer->on_progress(progress());
+  }
+  CallProgress progress() const noexcept;
+
+  void complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) override;
+  void write_options(std::span<std::byte> to) const override;
+};
+
+// Returns whether the message has reached a receiver in the current attempt.
+sluice_delivered was_delivered(const Call& call) noexcept;
+
+// Returns the call that sends this message, or null for a reply, a later chunk or a cancellation.
+inline Call* call_of(const Outgoing& message) noexcept {
+  return static_cast<Call*>(message.source);
+}
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,110 @@
+// What an agent counts for its program, and the warning about what it has dropped. The names are
+// part of the interface: see sluice_counters(). Has no clock; one thread.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/engine/common/timers.hpp"
+#include "sluice/agent.h"
+#include "sluice/base/clock.hpp"
+
+namespace sluice::agentlib {
+
+// Each has a row in counters.cpp, in this order.
+enum class Counter : std::uint8_t {
+  kSent,
+  kResent,
+  kReceived,
+  kReceivedUnconfirmed,
+  kHandlerFailed,
+  kRefusedFull,
+  kRefusedPlaces,
+  kRefusedStalled,
+  kRefusedClosing,
+  kRefusedOther,
+  kReturnedStalled,
+  kReturnedClosing,
+  kDroppedFull,
+  kDroppedSocket,
+  kDroppedUnreadable,
+  kDroppedExpired,
+  kDroppedCancelled,
+  kDroppedReply,
+  kDroppedClosing,
+  kDroppedUnanswered,
+  kDroppedUnsent,
+  kFileShared,
+  kChannels,
+  kRefusedCaller,
+  kRefusedMember,
+  kDroppedClear,
+  kDroppedAltered,
+  kDroppedReplay,
+  kDroppedNoChannel,
+  kDroppedHandshake,
+  kDroppedPost,
+  kDroppedRecords,
+  kPublishedPartly,
+  kSubscriptionGaps,
+  kCount,
+};
+
+// Counts unusable datagrams and retransmission timeouts.
+struct ProtocolCounts {
+  std::uint64_t malformed = 0;
+  std::uint64_t stale = 0;         // They came from an earlier process, or had a wrong time.
+  std::uint64_t misaddressed = 0;  // They were meant for another agent.
+  std::uint64_t repeated = 0;      // Their message had already arrived.
+  std::uint64_t timeouts = 0;
+};
+
+class Counters {
+ public:
+  void count(Counter counter, std::uint64_t times = 1) noexcept {
+    values_[std::to_underlying(counter)] += times;
+  }
+  // Like count(), for a loss of which the program is warned.
+  void lose(Counter counter, std::uint64_t times = 1) noexcept {
+    count(counter, times);
+    unreported_[std::to_underlying(counter)] += times;
+    has_unreported_ = has_unreported_ || times != 0;
+  }
+  // Counts a failed call.
+  void fail(sluice_reason reason) noexcept { ++failed_[reason]; }
+  std::uint64_t operator[](Counter counter) const noexcept {
+    return values_[std::to_underlying(counter)];
+  }
+  std::vector<sluice_counter> list() const;
+  ProtocolCounts& protocol() noexcept { return protocol_; }
+  const ProtocolCounts& protocol() const noexcept { return protocol_; }
+
+  // When the program must get a warning; kNever if there is no new loss, or one is on its way.
+  std::uint64_t warning_ns() const noexcept {
+    return has_unreported_ && !is_warning_queued_ ? quiet_until_ns_ : kNever;
+  }
+  // Makes the next warning due at once.
+  void expedite_warning() noexcept { quiet_until_ns_ = 0; }
+  // Call this when a warning event is queued, so that no second one becomes due.
+  void begin_warning() noexcept { is_warning_queued_ = true; }
+  // Returns the losses since the last call as a text; empty if there are none.
+  std::string take_warning(std::uint64_t now_ns);
+
+ private:
+  using Values = std::array<std::uint64_t, std::to_underlying(Counter::kCount)>;
+
+  ProtocolCounts protocol_;
+  Values values_{};
+  // The losses that no warning has mentioned yet.
+  Values unreported_{};
+  std::array<std::uint64_t, SLUICE_SYSTEM + 1> failed_{};  // calls, by reason
+  std::uint64_t quiet_until_ns_ = 0;
+  bool has_unreported_ = false;
+  bool is_warning_queued_ = false;
+};
+
+}  // namespace sluice::agentlib

@@ -1,0 +1,96 @@
+// The inputs of an Engine, grouped by their owners: the program chooses the options, the Driver
+// writes the router's state, and the Channels write the state of encryption. One thread.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "sluice/agent.h"
+#include "sluice/agent/seal.hpp"
+#include "sluice/base/clock.hpp"
+#include "sluice/base/ids.hpp"
+#include "sluice/hash/siphash.hpp"
+#include "sluice/wire/frame.hpp"
+
+namespace sluice::agentlib {
+
+// Returns the incarnation of a process that starts at this time. A later start always has a higher
+// one, also within the same millisecond.
+constexpr std::uint64_t incarnation_at(std::uint64_t unix_ns) noexcept {
+  return unix_ns / kNsPerMs << 20 | unix_ns % kNsPerMs;
+}
+
+struct EngineOptions {
+  Id self;
+  std::uint16_t tenant = 0;
+  std::uint64_t incarnation = 0;        // see Frame::incarnation
+  std::uint32_t datagram_bytes = 1472;  // the largest to be sent, envelope included
+  std::uint32_t sealed_bytes = 0;       // bytes that encryption adds to each datagram
+  std::uint64_t max_memory = 256 << 20;
+  std::uint32_t max_waiting = 1000;
+  std::uint64_t accept_timeout_ns = 10 * kNsPerSecond;
+  std::uint32_t socket_bytes = 128 << 10;  // size of the socket's receive buffer
+  std::uint32_t max_peers = 200'000;
+  std::uint32_t features = agent_feature::kCompression | agent_feature::kParts |
+                           agent_feature::kReturns | agent_feature::kTurns | agent_feature::kRuns |
+                           agent_feature::kShared;
+  // If true, the program reads streamed requests chunk by chunk. Otherwise they are joined.
+  bool hands_out_parts = false;
+  std::uint64_t epoch_ns = 0;  // Unix time when the engine's clock was 0
+  SipKey secret{};             // random; for numbers that other agents must not guess
+  // The program compresses payloads, so the engine asks peers whether they support that.
+  bool compresses = false;
+  std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
+  // A cancelled request keeps its handler slot until the program reports the handler's end.
+  bool holds_cancelled_slots = false;
+  // Broadcasts that began outside this period are ignored: the program gets them through another
+  // agent, while it moves between gateways.
+  std::uint64_t broadcasts_from_ns = 0;
+  std::uint64_t broadcasts_until_ns = UINT64_MAX;
+  // A stand-in has the first four bytes of its replica_id() here, and other agents have 0.
+  std::uint32_t replica_tag = 0;
+  // The program understands SLUICE_EVENT_WARNING.
+  bool warns = false;
+  // If false, calls have no trace context, because readers of payload-keys expect no options.
+  bool sends_options = true;
+};
+
+// What the Driver knows about the router through which the agent sends.
+struct RouterState {
+  // The round trip to the router, or 0 if it is not known.
+  std::uint64_t round_trip_ns = 0;
+  // The router does not answer, so peers are not to blame for their silence.
+  bool is_silent = false;
+  // The largest datagram to and from the router, or 0 without jumbo frames.
+  std::uint32_t jumbo_bytes = 0;
+  // Until these times, the router's terms (sluice/wire/terms.hpp) allow calls without an offer, and
+  // several messages in one datagram.
+  std::uint64_t runs_until_ns = 0;
+  std::uint64_t shares_until_ns = 0;
+  std::uint64_t cluster_round_trip_ns = 0;  // from this router to the most distant one
+
+  // The round trip to allow for an agent whose router is not known.
+  std::uint64_t farthest_ns() const noexcept { return round_trip_ns + cluster_round_trip_ns; }
+  // Where encryption is required, an agent that keeps sending plaintext for this long is denied.
+  std::uint64_t plaintext_grace_ns() const noexcept { return 1500 * kNsPerMs + 4 * farthest_ns(); }
+};
+
+// What the Channels know about the agent's encryption.
+struct SealState {
+  Seal mode = Seal::kOff;  // see PeerTransport::set_seal()
+  // The tenant's payloads are authenticated but not encrypted, so offers may contain them.
+  bool is_readable = false;
+  // Error texts quote the service of the agent's pass, and why the agent cannot encrypt.
+  std::string service;
+  std::string problem;
+};
+
+// What the engine is told from outside. The caller and the server can only read it.
+struct EngineInputs {
+  EngineOptions options;
+  RouterState router = {};
+  SealState sealing = {};
+  std::uint64_t now_ns = 0;  // the latest time that the engine was given
+};
+
+}  // namespace sluice::agentlib

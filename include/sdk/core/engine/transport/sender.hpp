@@ -1,0 +1,282 @@
+// Sends messages to one other agent: cuts them into pieces, resends lost ones, and reports which
+// messages have arrived completely. Several messages take turns, so a small one does not wait for a
+// large one, except within a sequence that the receiver releases in order. Has no clock; one
+// thread.
+#pragma once
+
+#include <algorithm>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <span>
+#include <utility>
+#include <vector>
+
+#include "sdk/core/engine/common/fifo.hpp"
+#include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/timers.hpp"
+#include "sdk/core/engine/transport/path.hpp"
+#include "sdk/core/engine/transport/path_size.hpp"
+#include "sdk/core/engine/transport/ranges.hpp"
+#include "sdk/core/engine/transport/windows.hpp"
+#include "sluice/wire/frame.hpp"
+
+namespace sluice::agentlib {
+
+// The originator of a message. It supplies the header fields that the transport does not interpret.
+class MessageSource {
+ public:
+  // Is called for each fragment as it is sent, after the transport has filled in its own fields.
+  virtual void complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) = 0;
+  // Writes the Outgoing::option_bytes of header options that precede the first fragment.
+  virtual void write_options(std::span<std::byte> to) const = 0;
+
+ protected:
+  ~MessageSource() = default;
+};
+
+// A message on its way to another agent.
+struct Outgoing : InBlock {
+  FrameKind kind = FrameKind::kPiece;
+  std::uint8_t flags = 0;  // frame_flag
+  std::uint16_t type = 0;
+  std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
+  std::uint8_t option_bytes = 0;  // before the piece with offset 0, which is so much shorter
+  bool is_recorded = false;       // that piece has the flag trace
+  bool is_ordered = false;  // The receiver releases it after the earlier ones of its sequence().
+  std::uint32_t part = 0;
+  Payload payload;
+  std::uint64_t transfer = 0;  // set by the Sender, except for replies, parts and cancellations
+  MessageSource* source = nullptr;  // is null for replies, parts and cancellations
+  std::uint64_t key = 0;            // routing key
+  Counted memory;                   // of a reply or part
+
+  bool is_numbered() const noexcept {
+    return kind == FrameKind::kPiece && (flags & (frame_flag::kReply | frame_flag::kPart)) == 0;
+  }
+  // Whether it is a further part of a message, not of a reply.
+  bool is_own_part() const noexcept {
+    return kind == FrameKind::kPiece &&
+           (flags & (frame_flag::kReply | frame_flag::kPart)) == frame_flag::kPart;
+  }
+  // Whether it belongs to the same message or reply in parts.
+  bool is_beside(const Outgoing& other) const noexcept {
+    return transfer == other.transfer && kind == other.kind && !is_numbered() &&
+           is_own_part() == other.is_own_part();
+  }
+  // The parts of each message or reply form a sequence, and so do all whole messages.
+  using Sequence = std::pair<std::uint64_t, bool>;
+  Sequence sequence() const noexcept { return {is_numbered() ? 0 : transfer, is_own_part()}; }
+  bool precedes(const Outgoing& other) const noexcept {
+    return std::pair(transfer, part) < std::pair(other.transfer, other.part);
+  }
+  std::uint32_t options_at(std::uint32_t offset) const noexcept {
+    return offset == 0 ? option_bytes : 0;
+  }
+  // Whether the other agent certainly does not have the whole message.
+  bool is_certainly_missing() const noexcept {
+    return !begun || next < payload.size() || denied == sent;
+  }
+
+  static constexpr std::size_t kTracked = 16;
+
+  // The members below are for use by the Sender only.
+  std::array<std::uint32_t, kTracked> packets{};  // numbers of the first packets; 0: not delivered
+  std::size_t index = 0;                          // in Sender::messages_
+  std::uint32_t next = 0;                         // first byte that was never sent
+  std::vector<Range> lost;                        // to be sent again
+  std::uint32_t in_flight = 0;                    // packets
+  std::uint32_t soundings = 0;                    // of those: see Sender::sound()
+  std::uint32_t sent = 0;                         // packets
+  std::uint32_t denied = 0;                       // packets that certainly did not arrive
+  std::uint32_t first_packet = 0;
+  std::uint32_t last_packet = 0;
+  std::uint32_t follows = 0;        // the packet whose datagram had the first one; 0: none
+  std::uint32_t first_repeat = 0;   // the first packet with bytes that were sent before; 0: none
+  std::uint64_t heard_ns = 0;       // when a piece was last acknowledged; 0: none yet
+  std::uint64_t hold_ns = 0;        // nothing is sent before this time
+  std::uint64_t doubt_ns = kNever;  // when it stops waiting for refusals: see Sender::restart()
+  std::uint16_t passed = 0;         // by more urgent messages, while it had no number
+  std::uint8_t holds = 0;           // calls of hold_longer()
+  bool begun = false;
+  bool queued = false;  // for a turn, or behind the leader of its lane
+  bool is_leader = false;
+};
+
+class Sender {
+ public:
+  struct Piece {
+    Outgoing* message = nullptr;
+    std::uint32_t packet = 0;
+    Range bytes;
+    bool is_repeated = false;
+  };
+  using Arrived = std::vector<std::unique_ptr<Outgoing>>;
+
+  // `head_bytes`: what a datagram has beside its piece.
+  Sender(std::uint64_t first_transfer, std::uint32_t first_packet,
+         std::uint32_t head_bytes = kOverhead)
+      : numbers_(first_transfer), next_packet_(first_packet), head_bytes_(head_bytes) {}
+
+  void set_head_bytes(std::uint32_t head_bytes) noexcept { head_bytes_ = head_bytes; }
+  void add(std::unique_ptr<Outgoing> message);
+  // Removes a message, so that it can be destroyed.
+  std::unique_ptr<Outgoing> remove(Outgoing* message);
+
+  // The next piece of at most `most` bytes, or nullopt if there is none or the window is full.
+  std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns);
+  // Whether next() would give a whole message that fits behind `first`, whose datagram has `used`
+  // of `most` bytes. Only messages that are sent for the first time share one.
+  bool has_follower(const Piece& first, std::uint32_t used, std::uint32_t most,
+                    std::uint64_t now_ns) const noexcept;
+  // The last packet and so many before it are in one datagram, with `bytes` behind its first frame.
+  void note_shared(std::uint32_t followers, std::uint32_t bytes) noexcept;
+  // The packets that were in the datagram behind this one, as far as their messages are open.
+  std::vector<std::uint32_t> followers_of(std::uint32_t packet) const;
+  bool may_send() const noexcept { return probes_ != 0 || in_flight_bytes_ < path_.window(); }
+  // Receivers take turns of several datagrams, which a router can then pass on as one packet, and
+  // which are sealed with the same key. Counts a datagram, and returns whether it ends the turn.
+  bool ends_turn(std::size_t datagram_bytes) noexcept {
+    turn_bytes_ += static_cast<std::uint32_t>(datagram_bytes);
+    if (turn_bytes_ < kTurnBytes) return false;
+    begin_turn();
+    return true;
+  }
+  void begin_turn() noexcept { turn_bytes_ = 0; }
+
+  // Takes the fields `next` and `map` of a frame. Appends the messages that have arrived
+  // completely.
+  void acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns, Arrived& arrived);
+  // Call this when a router or the other agent has reported that this packet was not delivered. The
+  // packet is sent again. Returns its message, or nullptr if the message has ended.
+  Outgoing* deny(std::uint32_t packet, bool congested);
+  // Sends nothing more of this message for `wait_ns`.
+  void hold(Outgoing& message, std::uint64_t wait_ns, std::uint64_t now_ns);
+  // Like hold(), but waits longer each time.
+  void hold_longer(Outgoing& message, std::uint64_t now_ns);
+  // The other agent has no room for this reply or part. It takes the first missing part first, so
+  // only that one is tried again and again. The others wait until earlier ones have arrived.
+  void hold_part(Outgoing& part, std::uint64_t now_ns);
+
+  // When advance() must be called.
+  std::uint64_t next_ns() const noexcept;
+  // Resends lost packets, and probes if acknowledgements are overdue. Returns whether they are.
+  bool advance(std::uint64_t now_ns);
+  // Resends everything unacknowledged, for example after a change of the router.
+  void repeat_all();
+
+  // Call this when the other agent's program has restarted. Removes and returns the messages of
+  // which the program may have received packets before the restart. `first_new`: the first packet
+  // received after the restart. The earlier program may still run and get later packets, so each
+  // other message is sent again only when deny() has shown that no program has all of it. Until
+  // then it has this `doubt_ns`, at which its call must end.
+  Arrived restart(std::uint32_t first_new, std::uint64_t doubt_ns);
+
+  Path& path() noexcept { return path_; }
+  const Path& path() const noexcept { return path_; }
+  const PathSize& size() const noexcept { return size_; }
+  // When a piece of any message was last acknowledged.
+  std::uint64_t progress_ns() const noexcept { return progress_ns_; }
+  bool idle() const noexcept { return messages_.empty(); }
+  const std::vector<std::unique_ptr<Outgoing>>& messages() const noexcept { return messages_; }
+  std::uint64_t next_transfer() const noexcept { return numbers_.next(); }
+  std::uint64_t oldest_transfer() const noexcept { return numbers_.oldest(); }
+  std::uint32_t next_packet() const noexcept { return next_packet_; }
+
+ private:
+  static constexpr std::uint32_t kOverhead = 120;  // bytes that each piece counts in addition
+  static constexpr std::uint32_t kTurnBytes = 32 << 10;
+
+  struct Sent {
+    Outgoing* message = nullptr;  // nullptr: acknowledged, lost or removed
+    Range bytes;
+    std::uint64_t time_ns = 0;
+    bool is_sounding = false;        // see sound()
+    std::uint32_t shared_bytes = 0;  // see note_shared(); 0: it had a datagram of its own
+  };
+  // A packet whose bytes were sent again as a probe. A timeout does not mean that it is lost (RFC
+  // 9002, 6.2), so its acknowledgement still counts.
+  struct Probed {
+    Sent sent;
+    std::uint32_t packet = 0;
+  };
+
+  // A packet that counts as lost, but may only be late.
+  struct Suspect {
+    std::uint32_t packet = 0;
+    std::uint64_t sent_ns = 0;
+  };
+
+  // The messages of a sequence would only delay each other by taking turns. While one of them has
+  // bytes that were never sent, later ones do not begin. Retransmissions never wait here.
+  struct SequenceQueue {
+    Outgoing* leader = nullptr;
+    Fifo<Outgoing*> behind;
+  };
+
+  // When the oldest packet is overdue. After a timeout, the time starts again for all packets, so
+  // an outage causes one timeout after the other, however many packets were lost.
+  std::uint64_t overdue_ns() const noexcept {
+    return std::max(log_.front().time_ns, timed_out_ns_) + path_.timeout_ns();
+  }
+  void queue(Outgoing& message);
+  void begin_waiting();
+  bool pass_lane(Outgoing& message, bool is_last_piece);
+  void leave_lane(Outgoing& message);
+  void begin_again_if_missing(Outgoing& message);
+  Piece send(Outgoing& message, Range bytes, std::uint64_t now_ns);
+  Piece enter(const Sent& sent);
+  void settle(Sent& sent);  // it is no longer in flight
+  void lose(Sent& sent);
+  std::uint32_t datagram_bytes(const Sent& sent) const noexcept {
+    return std::max(sent.bytes.to - sent.bytes.from, sent.shared_bytes) + head_bytes_ +
+           (sent.message != nullptr ? sent.message->options_at(sent.bytes.from) : 0);
+  }
+  void take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
+  void confirm(const Sent& probed, std::uint64_t now_ns);
+  void find_losses(std::uint64_t now_ns);
+  void probe(std::uint64_t now_ns);
+  Piece sound(std::uint64_t now_ns);
+  void forget_probed(const Outgoing& message);
+  void note_loss(std::uint32_t packet, const Sent& sent);
+  void clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
+  void note_congestion(std::uint32_t packet);
+  void forget_settled();
+  Sent* find(std::uint32_t packet) noexcept;
+  Outgoing* find_message(std::uint32_t packet) const noexcept;
+  void go_on_after(const Outgoing& part);
+  bool is_complete(const Outgoing& m) const noexcept {
+    return m.begun && m.in_flight == m.soundings && m.lost.empty() && m.next == m.payload.size();
+  }
+
+  std::vector<std::unique_ptr<Outgoing>> messages_;
+  Fifo<Outgoing*> ready_;    // messages with something to send, in turns
+  Fifo<Outgoing*> waiting_;  // messages without a number yet
+  std::map<Outgoing::Sequence, SequenceQueue> lanes_;
+  TransferNumbers numbers_;
+  Fifo<Sent> log_;             // by packet number; the first one is in flight
+  std::uint32_t next_packet_;  // number of the packet behind the log
+  std::uint32_t head_bytes_;
+  std::vector<Probed> probed_;  // oldest first
+  std::vector<Suspect> suspects_;
+  bool may_undo_ = false;  // all losses since Path::remember() may be false
+  std::uint64_t progress_ns_ = 0;
+  Sent to_sound_;                   // the long probe that sound() follows
+  bool sounds_ = false;             // after the next long probe
+  std::uint32_t highest_ = 0;       // packet that was acknowledged
+  std::uint64_t loss_ns_ = kNever;  // when a packet before that one counts as lost
+  std::uint32_t in_flight_bytes_ = 0;
+  std::uint32_t turn_bytes_ = 0;
+  std::uint32_t recovery_ = 0;       // losses below this packet have been answered already
+  std::uint32_t probes_ = 0;         // packets that may be sent beyond the window
+  std::uint64_t held_ns_ = kNever;   // the first time at which a held message may go on
+  std::uint64_t timed_out_ns_ = 0;   // the last timeout
+  std::vector<Outgoing*> complete_;  // only during acknowledge()
+  Path path_;
+  PathSize size_;
+};
+
+}  // namespace sluice::agentlib
