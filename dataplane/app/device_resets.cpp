@@ -187,13 +187,11 @@ void DeviceResets::open_port(Attempt& attempt) {
   for (const auto& device : devices_of(wanted))
     if (is_ready(wanted, device, attempt)) ready.push_back(device);
   if (ready.empty()) return;
+  // If the members cannot work together, the bond keeps those with which it has worked.
+  std::ranges::stable_partition(ready, [&](const std::string& device) {
+    return !misfits_[attempt.index].devices.contains(device);
+  });
   auto port = plug_port(wanted, ready, parts_.ports.options(), parts_.pools);
-  // Members that cannot work together must not take down a bond that has worked without them.
-  const auto is_misfit = [&](const std::string& device) {
-    return misfits_[attempt.index].devices.contains(device);
-  };
-  if (!port && std::erase_if(ready, is_misfit) != 0 && !ready.empty())
-    port = plug_port(wanted, ready, parts_.ports.options(), parts_.pools);
   attempt.has_tried = !port;
   if (!port) return attempt.note(port.error().message());
   attempt.port = std::move(*port);

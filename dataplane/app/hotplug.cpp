@@ -92,6 +92,14 @@ Result<std::unique_ptr<OpenPort>> plug_and_start(const config::Port& wanted,
   return port ? start_or_unplug(std::move(*port)) : std::move(port);
 }
 
+bool opens(const config::Port& wanted, std::span<const std::string> devices,
+           const PortsOptions& options, const Mempools& pools) {
+  auto port = plug_and_start(wanted, devices, options, pools);
+  if (!port) return false;
+  unplug(std::move(*port));
+  return true;
+}
+
 }  // namespace
 
 bool opens_alone(const config::Port& bond, const std::string& member, const PortsOptions& options,
@@ -99,10 +107,7 @@ bool opens_alone(const config::Port& bond, const std::string& member, const Port
   config::Port alone = bond;
   alone.members.clear();
   alone.device = member;
-  auto port = plug_and_start(alone, devices_of(alone), options, pools);
-  const bool opens = port.has_value();
-  if (opens) unplug(std::move(*port));
-  return opens;
+  return opens(alone, devices_of(alone), options, pools);
 }
 
 void unplug(std::unique_ptr<OpenPort> port) {
@@ -129,9 +134,11 @@ Result<std::unique_ptr<OpenPort>> plug_port(const config::Port& wanted,
   auto whole = plug_and_start(wanted, devices, options, pools, probed);
   if (whole || devices.size() == 1) return whole;
   std::vector<std::string> opening;
-  for (const auto& member : devices)
-    if (opens_alone(wanted, member, options, pools)) opening.push_back(member);
-  if (opening.empty() || opening.size() == devices.size()) return whole;
+  for (const auto& member : devices) {
+    opening.push_back(member);
+    if (!opens(wanted, opening, options, pools)) opening.pop_back();
+  }
+  if (opening.empty()) return whole;
   return plug_and_start(wanted, opening, options, pools);
 }
 

@@ -31,7 +31,7 @@ void unplug(std::unique_ptr<OpenPort> port);
 // Whether DPDK has already looked for the devices, as it does when it starts.
 enum class Probed : std::uint8_t { kNo, kYes };
 // Plugs the device of the wanted port, and opens and starts the port with all of its settings. A
-// bond does without the members that do not open, and those that are not among `devices`.
+// bond uses those of `devices` that open together, and prefers the earlier ones.
 Result<std::unique_ptr<OpenPort>> plug_port(const config::Port& wanted,
                                             std::span<const std::string> devices,
                                             const PortsOptions& options, const Mempools& pools,

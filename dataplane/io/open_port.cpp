@@ -349,6 +349,11 @@ int OpenPort::start_device() {
 }
 
 Status OpenPort::set_up_queues() {
+  // The bonding driver sizes a pool by the transmit rings, and aborts the process if that pool is
+  // too small for its cache.
+  constexpr int kMinBondDescriptors = 48;
+  if (bond && plan.tx_descriptors * plan.queues.tx_queues < kMinBondDescriptors)
+    return failed("the transmit rings of a member are too small for a bond", -EINVAL);
   const int memory = ::rte_eth_dev_socket_id(id);
   for (std::uint16_t queue = 0; queue < plan.queues.rx_queues; ++queue) {
     const int near = options_.worker_nodes[plan.queues.poller[queue]];

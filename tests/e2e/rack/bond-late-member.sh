@@ -55,4 +55,16 @@ check "the other member works" wait_for pings 8
 before=$(rejections)
 wait_for rejections_reach $((before + 3))
 is "no bond is reopened twice" "$(reopenings frames) $(reopenings queues) $(reopenings never)" '1 1 1'
+
+stop r-dp
+start_dataplane r
+becomes "a bond starts without a member whose rings are too small for it" 'active down' states never
+check "and the other member works" wait_for pings 8
+
+stop r-dp
+sed -i 's/\t8\t16\t/\t32\t64\t/' /run/nics/7/profile
+sed -i 's/\t32\t8192\t/\t128\t8192\t/' /run/nics/8/profile
+start_dataplane r
+becomes "a bond starts with one of two members that work only separately" 'active down' states never
+check "and that is the first one" wait_for pings 7
 finish
