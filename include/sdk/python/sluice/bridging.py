@@ -6,10 +6,11 @@ They apply the SDK's rules for caller lists, trace context and credentials, and 
 from __future__ import annotations
 
 import os
+import urllib.parse
 from collections.abc import Collection
 
 from . import _callers, _identity, _trace_context
-from ._message import Caller
+from ._message import Caller, Error
 
 __all__ = ["caller_matches", "checked_callers", "find_gateway", "read_credentials", "trace_headers"]
 
@@ -21,11 +22,14 @@ def checked_callers(patterns: Collection[str] | None) -> tuple[str, ...] | None:
     return _callers.checked_callers(patterns)
 
 
-def caller_matches(caller: Caller | None, patterns: Collection[str], tenant: int) -> bool:
+def caller_matches(caller: Caller | None, patterns: Collection[str] | None, tenant: int) -> bool:
     """Returns whether the caller matches one of the patterns, which are validated as in checked_callers().
 
-    A pattern that names no tenant applies to `tenant`. A plaintext message has no caller, and never matches."""
-    checked = checked_callers(patterns) or ()
+    A pattern that names no tenant applies to `tenant`. A plaintext message has no caller, and matches no pattern.
+    As in serve(), None instead of a list admits everyone."""
+    checked = checked_callers(patterns)
+    if checked is None:
+        return True
     return caller is not None and any(_callers.fits(pattern, caller, tenant) for pattern in checked)
 
 
@@ -50,5 +54,15 @@ def find_gateway(file: str | os.PathLike[str] | None = None, *, url: str | None 
     key. SLUICE_URL and then `default_url` are the fallbacks. Raises sluice.Error without a valid URL and a pass."""
     routers = _identity.routers_of(file, {})[1]
     url = url or (routers if "://" in routers else os.environ.get("SLUICE_URL") or default_url)
+    if not _is_gateway_url(url.split(",")[0].strip()):
+        raise Error("the URL of the gateway is missing or invalid; expected a URL such as https://agents.example.com")
     identity = _identity.identity_of(file, {"routers": url})
     return identity.urls[0].removesuffix("/connect"), identity.pass_
+
+
+def _is_gateway_url(url: str) -> bool:
+    try:
+        parts = urllib.parse.urlsplit(url)
+        return parts.scheme in {"http", "https", "ws", "wss"} and bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        return False

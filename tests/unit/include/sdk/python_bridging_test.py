@@ -26,6 +26,15 @@ class BridgingTest(unittest.TestCase):
         self.assertFalse(bridging.caller_matches(None, ["**"], 2))
         self.assertRaises(sluice.Error, bridging.checked_callers, ["a/b"])
 
+    def test_no_list_admits_everyone(self):
+        self.assertTrue(bridging.caller_matches(None, bridging.checked_callers(None), 1))
+
+    def test_an_invalid_url_is_rejected(self):
+        self.file.write_text(PASS)
+        for url in "http://[", "http://127.0.0.1:x", "ftp://127.0.0.1", "http://:80":
+            with self.subTest(url), self.assertRaisesRegex(sluice.Error, "URL of the gateway"):
+                bridging.find_gateway(self.file, url=url)
+
     def test_a_pattern_is_not_mistaken_for_a_list_or_a_prefix(self):
         caller = sluice.Caller("a/b/c/1", "a/b/c", 1, "0a")
         self.assertRaises(TypeError, bridging.caller_matches, caller, "x/y/*", 1)
