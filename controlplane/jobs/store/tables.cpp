@@ -84,7 +84,7 @@ Status read_data(Sql& sql, std::span<JobRow* const> rows) {
   return {};
 }
 
-enum Group : std::uint8_t { kDeleteData, kDelete, kUpdate, kInsert, kWriteData, kGroupCount };
+enum Group : std::uint8_t { kDeleteData, kDeleteJob, kUpdate, kInsert, kWriteData, kGroupCount };
 using Groups = std::array<std::vector<Sql::Statement>, kGroupCount>;
 
 // In a join, "= ANY" keeps PostgreSQL from reading a table that its statistics show as small.
@@ -97,9 +97,9 @@ void add_change(const RowChange& change, Groups& groups) {
                                    {job.seq},
                                    "DELETE FROM sluice_data WHERE seq = ANY ($1)"});
   if (change.action == RowChange::kErase)
-    return groups[kDelete].push_back({"DELETE FROM sluice_jobs WHERE seq = $1",
-                                      {job.seq},
-                                      "DELETE FROM sluice_jobs WHERE seq = ANY ($1)"});
+    return groups[kDeleteJob].push_back({"DELETE FROM sluice_jobs WHERE seq = $1",
+                                         {job.seq},
+                                         "DELETE FROM sluice_jobs WHERE seq = ANY ($1)"});
   std::vector<Sql::Value> values{job.seq,        std::to_underlying(job.state),
                                  job.attempts,   job.losses,
                                  job.due_ms,     job.delete_ms,
