@@ -47,10 +47,8 @@ Result<HostInterface> HostInterface::open(const std::string& name, const MacAddr
                   "run modprobe tun, and start the dataplane with CAP_NET_ADMIN");
   HostInterface interface(std::move(fd), name);
   if (auto ok = interface.attach(); !ok) return std::unexpected(ok.error());
-  // Linux derives the link-local address at the first carrier, so that must wait for the NIC's own
-  // MAC address.
-  if (!has_device) interface.set_carrier(false);
   if (auto ok = interface.set_up(mac, mtu); !ok) return std::unexpected(ok.error());
+  interface.set_carrier(has_device);
   return interface;
 }
 
@@ -82,9 +80,12 @@ bool HostInterface::remove_unused(const std::string& name) {
          ::ioctl(fd.get(), TUNSETPERSIST, 0) == 0;
 }
 
+// Leaves the interface without a carrier. The control plane may bring it up at any time, and Linux
+// derives the link-local address at the first carrier, which must wait for the NIC's MAC address.
 Status HostInterface::attach() {
+  constexpr short kNoCarrier = 0x0040;  // IFF_NO_CARRIER, which Linux ignores before 6.0
   auto request = request_for(name_);
-  request.ifr_flags = IFF_TAP | IFF_NO_PI;
+  request.ifr_flags = IFF_TAP | IFF_NO_PI | kNoCarrier;
   if (::ioctl(fd(), TUNSETIFF, &request) != 0) {
     if (errno == EBUSY)
       return failed(
@@ -97,6 +98,7 @@ Status HostInterface::attach() {
                     "ports[].host-interface");
     return failed(name_, "cannot attach", "");
   }
+  set_carrier(false);
   if (::ioctl(fd(), TUNSETOFFLOAD, 0) != 0) return failed(name_, "cannot disable offloads", "");
   if (::ioctl(fd(), TUNSETPERSIST, 1) != 0)
     return failed(name_, "cannot make the interface persistent", "");

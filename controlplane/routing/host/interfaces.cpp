@@ -165,8 +165,7 @@ void HostInterfaces::seen(const InterfaceFact& link) {
     settled_ns_ = now_ns_ + kSettleNs;
     log(fmt::format("event=host_interface_appeared interface={} ifindex={}", link.name,
                     link.ifindex));
-    // Only the dataplane brings the interface up, after it has set the MAC address from which Linux
-    // derives the link-local address.
+    if (!link.up) kernel_.set_up(link.ifindex);
     configure(port);
     port.announce = port.announce || !loopback_.empty();
   }

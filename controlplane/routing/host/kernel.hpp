@@ -128,6 +128,7 @@ class Kernel {
   // several times.
   virtual void probe_neighbor(std::uint32_t ifindex, const IpAddress& address,
                               const MacAddress& mac) = 0;
+  virtual void set_up(std::uint32_t ifindex) = 0;
   virtual void add_address(std::uint32_t ifindex, const InterfaceAddress& address) = 0;
   virtual void remove_address(std::uint32_t ifindex, const InterfaceAddress& address) = 0;
   // A route of the router's own is replaced in one step. That of anybody else is never touched.

@@ -32,6 +32,7 @@ class LocalNetwork final : public Kernel {
   void read_again() override;
   // Link addresses never change, ports are always up, and the configuration can have no routes.
   void probe_neighbor(std::uint32_t, const IpAddress&, const MacAddress&) override {}
+  void set_up(std::uint32_t) override {}
   void add_route(const OwnRoute&) override {}
   void remove_route(const InterfaceAddress&) override {}
   void read_own_routes() override {}

@@ -117,6 +117,16 @@ void put_probe_neighbor(Buffer& to, std::uint32_t sequence, std::uint32_t ifinde
   request.append_to(to);
 }
 
+void put_set_up(Buffer& to, std::uint32_t sequence, std::uint32_t ifindex) {
+  Request request(RTM_NEWLINK, NLM_F_ACK, sequence);
+  auto& body = request.body<ifinfomsg>();
+  body.ifi_family = AF_UNSPEC;
+  body.ifi_index = static_cast<std::int32_t>(ifindex);
+  body.ifi_flags = IFF_UP;
+  body.ifi_change = IFF_UP;
+  request.append_to(to);
+}
+
 namespace {
 
 ifaddrmsg& put_place(Request& request, std::uint32_t ifindex, const InterfaceAddress& address) {

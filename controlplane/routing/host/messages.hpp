@@ -20,6 +20,7 @@ void put_probe_neighbor(Buffer& to, std::uint32_t sequence, std::uint32_t ifinde
                         const IpAddress& address, const MacAddress& mac);
 void put_ask_neighbor(Buffer& to, std::uint32_t sequence, std::uint32_t ifindex,
                       const IpAddress& address);
+void put_set_up(Buffer& to, std::uint32_t sequence, std::uint32_t ifindex);
 void put_address(Buffer& to, std::uint32_t sequence, std::uint32_t ifindex,
                  const InterfaceAddress& address);
 void put_remove_address(Buffer& to, std::uint32_t sequence, std::uint32_t ifindex,

@@ -357,6 +357,13 @@ void Netlink::acknowledged(Asked what, const netlink::Buffer& request, std::uint
   schedule_send();
 }
 
+void Netlink::set_up(std::uint32_t ifindex) {
+  netlink::Buffer request;
+  const auto sequence = next_sequence();
+  netlink::put_set_up(request, sequence, ifindex);
+  acknowledged(fmt::format("set-up ifindex={}", ifindex), request, sequence);
+}
+
 void Netlink::add_address(std::uint32_t ifindex, const InterfaceAddress& address) {
   netlink::Buffer request;
   const auto sequence = next_sequence();

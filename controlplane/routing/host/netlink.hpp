@@ -42,6 +42,7 @@ class Netlink final : public Kernel {
   void ask_neighbor(std::uint32_t ifindex, const IpAddress& address) override;
   void probe_neighbor(std::uint32_t ifindex, const IpAddress& address,
                       const MacAddress& mac) override;
+  void set_up(std::uint32_t ifindex) override;
   void add_address(std::uint32_t ifindex, const InterfaceAddress& address) override;
   void remove_address(std::uint32_t ifindex, const InterfaceAddress& address) override;
   void add_route(const OwnRoute& route) override;

@@ -34,4 +34,9 @@ check "a port has no address before it knows its NIC" not link_local
 add_nic
 wait_for link_local
 is "a NIC that appears after the start yields the same address" "$(link_local)" "$first"
+
+stop r-cp
+ip link set sl-p1 down
+start_controlplane r
+becomes "a starting control plane brings the interface up, with the same address" "$first" link_local
 finish

@@ -27,10 +27,8 @@ class ControlPlaneTest : public ::testing::Test {
     if (have_network_) std::ignore = std::system("ip link del sl-one 2>/dev/null");
   }
 
-  // Creates the host interface and brings it up, as the dataplane does.
   static void add_interface() {
     shell("ip link add sl-one type veth peer name wire-one && ip link set wire-one up");
-    shell("ip link set sl-one up");
   }
   std::string config(const std::string& rest = "") const {
     return "router: {name: test, run-dir: " + folder_.path() +

@@ -31,6 +31,7 @@ class SilentKernel final : public Kernel {
   void ask_neighbor(std::uint32_t /*interface*/, const IpAddress& /*address*/) override {}
   void probe_neighbor(std::uint32_t /*interface*/, const IpAddress& /*address*/,
                       const MacAddress& /*mac*/) override {}
+  void set_up(std::uint32_t /*interface*/) override {}
   void add_address(std::uint32_t /*interface*/, const InterfaceAddress& /*address*/) override {}
   void remove_address(std::uint32_t /*interface*/, const InterfaceAddress& /*address*/) override {}
   void add_route(const OwnRoute& /*route*/) override {}

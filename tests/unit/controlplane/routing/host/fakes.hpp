@@ -25,6 +25,7 @@ class FakeKernel final : public Kernel {
   void probe_neighbor(std::uint32_t ifindex, const IpAddress& address, const MacAddress&) override {
     probed.emplace_back(ifindex, address);
   }
+  void set_up(std::uint32_t ifindex) override { upped.push_back(ifindex); }
   void add_address(std::uint32_t ifindex, const InterfaceAddress& address) override {
     added.emplace_back(ifindex, address);
   }
@@ -41,6 +42,7 @@ class FakeKernel final : public Kernel {
   std::vector<IpAddress> lookups;
   std::vector<std::pair<std::uint32_t, IpAddress>> asked;
   std::vector<std::pair<std::uint32_t, IpAddress>> probed;
+  std::vector<std::uint32_t> upped;
   std::vector<std::pair<std::uint32_t, InterfaceAddress>> added;
   std::vector<std::pair<std::uint32_t, InterfaceAddress>> removed;
   std::map<InterfaceAddress, OwnRoute> routes;

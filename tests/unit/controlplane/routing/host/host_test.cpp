@@ -68,6 +68,7 @@ TEST_F(HostTest, ConfiguresAnInterfaceWheneverItAppears) {
   host_.interface_seen({4, "eth0", true});
   EXPECT_TRUE(kernel_.added.empty());
   host_.interface_seen({5, "sl-one", false});
+  EXPECT_EQ(kernel_.upped, std::vector<std::uint32_t>{5});
   ASSERT_EQ(kernel_.added.size(), 1u);
   EXPECT_EQ(kernel_.added[0].second.address, own_);
   EXPECT_FALSE(host_.ready());

@@ -131,17 +131,9 @@ TEST_F(NetlinkTest, ADumpDuringWhichAnAddressWasRemovedIsRepeated) {
 }
 
 TEST_F(NetlinkTest, ADumpDoesNotOverruleAChangeThatHasOvertakenIt) {
-  const auto link_message = [](int ifindex) {
-    netlink::Buffer bytes(NLMSG_LENGTH(sizeof(ifinfomsg)));
-    const nlmsghdr header{.nlmsg_len = static_cast<std::uint32_t>(bytes.size()),
-                          .nlmsg_type = RTM_NEWLINK,
-                          .nlmsg_seq = 1};  // the number of the first dump
-    const ifinfomsg body{.ifi_index = ifindex};
-    std::memcpy(bytes.data(), &header, sizeof header);
-    std::memcpy(bytes.data() + sizeof header, &body, sizeof body);
-    return bytes;
-  };
-  const netlink::Buffer three = link_message(3), four = link_message(4);
+  netlink::Buffer three, four;
+  netlink::put_set_up(three, 1, 3);  // 1 is the number of the first dump
+  netlink::put_set_up(four, 1, 4);
   tell(three);
   tell(three, true);
   EXPECT_EQ(reports_.carriers.size(), 1U);

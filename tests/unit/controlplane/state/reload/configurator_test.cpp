@@ -20,6 +20,7 @@ class SilentKernel final : public Kernel {
   void find_route(const IpAddress&) override {}
   void ask_neighbor(std::uint32_t, const IpAddress&) override {}
   void probe_neighbor(std::uint32_t, const IpAddress&, const MacAddress&) override {}
+  void set_up(std::uint32_t) override {}
   void add_address(std::uint32_t, const InterfaceAddress&) override {}
   void remove_address(std::uint32_t, const InterfaceAddress&) override {}
   void add_route(const OwnRoute&) override {}
