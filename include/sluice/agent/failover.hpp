@@ -47,6 +47,18 @@ class Failover {
   // Sets the router to which the agent returns once it has been in service for some heartbeats.
   void prefer(std::optional<std::size_t> router) noexcept { preferred_ = router; }
 
+  // The steps that precede a return to the preferred router.
+  enum class ReturnPhase : std::uint8_t {
+    kNone,     // No return is being prepared.
+    kSeeking,  // The preferred router is probed until it accepts the agent as standby.
+    kWaiting,  // It is the standby, and its first answer after the failback delay begins the move.
+  };
+  ReturnPhase return_phase() const noexcept {
+    if (!has_standby() || !preferred_ || preferred_ == first_) return ReturnPhase::kNone;
+    if (preferred_ != standby()) return ReturnPhase::kSeeking;
+    return return_ns_ != 0 ? ReturnPhase::kWaiting : ReturnPhase::kNone;
+  }
+
   // Returns the registration to send now, if one is due, and assumes that it is sent.
   std::optional<Request> next(std::uint64_t now_ns) {
     if (now_ns >= normal_.due_ns) {
@@ -79,7 +91,7 @@ class Failover {
     if (!has_standby()) return;
     const bool may_return = router == preferred_ && router != first_ && answer.accepted &&
                             answer.standby && !answer.leaving;
-    if (may_return && (standby() != router || return_ns_ == 0)) {
+    if (may_return && return_phase() != ReturnPhase::kWaiting) {
       standby_.router = router;
       plan_return(now_ns);
     }
@@ -171,9 +183,7 @@ class Failover {
 
   // The preferred router is probed with standby registrations, without giving up another standby.
   std::uint64_t next_probe_ns() const noexcept {
-    const bool probes =
-        has_standby() && preferred_ && preferred_ != first_ && preferred_ != standby();
-    return probes ? probe_ns_ : UINT64_MAX;
+    return return_phase() == ReturnPhase::kSeeking ? probe_ns_ : UINT64_MAX;
   }
   // The wait doubles with each recent return, so that agents do not follow a router that flaps.
   void plan_return(std::uint64_t now_ns) noexcept {

@@ -96,7 +96,6 @@ void Session::take_registration(const ReceivedReply& reply, std::uint64_t now_ns
   responses_.answered(reply.from);
   if (selection_.take_copy_reply(reply, reply.sequence, now_ns)) return;
   store_ticket(reply, now_ns);
-  if (reply.is_ok()) selection_.take_router_status(reply.from, reply, is_leaving_);
   if (reply.standby || reply.from != target()) {
     take_standby_reply(reply, now_ns);
   } else if (reply.is_ok()) {
@@ -108,27 +107,31 @@ void Session::take_registration(const ReceivedReply& reply, std::uint64_t now_ns
 
 // Only the first router decides about the capabilities or the credential on trial.
 void Session::take_standby_reply(const ReceivedReply& reply, std::uint64_t now_ns) {
-  if (reply.is_ok() || (is_current(reply) && is_trial_decided() && !credential_.is_on_trial()))
-    note_answer(reply.from, answer_in(reply), now_ns);
+  if (reply.is_ok()) {
+    selection_.take_acceptance(reply.from, reply, answer_in(reply), is_leaving_, now_ns);
+  } else if (is_current(reply) && is_trial_decided() && !credential_.is_on_trial()) {
+    selection_.take_answer(reply.from, answer_in(reply), now_ns);
+  }
 }
 
 void Session::take_acceptance(const ReceivedReply& reply, std::uint64_t now_ns) {
   if (is_current(reply)) credential_.accepted(reply.previous_key, now_ns);
   if (answers_last_sent(reply)) confirmed_ = asked_changes_;
-  const std::size_t previous_first = router();
-  note_answer(reply.from, answer_in(reply), now_ns);
+  selection_.take_acceptance(reply.from, reply, answer_in(reply), is_leaving_, now_ns);
+  renew_if_superseded(reply.from, now_ns);
   if (asked_changes_ != changes_) renew(now_ns);  // The last change has not been sent yet.
   responses_.accepted();
   state_.note_acceptance();
   store_terms(reply, now_ns);
-  selection_.take_acceptance(reply, reply.sequence, sequence_, previous_first, now_ns);
+  selectors_.take(reply, reply.sequence, sequence_, now_ns);
+  selection_.confirm_copy(reply.sequence, now_ns);
   watch_return_path(now_ns);
 }
 
 void Session::take_refusal(const ReceivedReply& reply, std::uint64_t now_ns) {
   // The router may still accept a registration that differs from the refused one.
   if (!is_current(reply) || tries_otherwise(reply, now_ns)) return;
-  note_answer(reply.from, answer_in(reply), now_ns);
+  selection_.take_answer(reply.from, answer_in(reply), now_ns);
   // If the next router is draining too, the first one still serves the agent.
   const bool is_unavailable = reply.status == std::to_underlying(agent::Refusal::kUnavailable);
   if (is_unavailable && reply.leaving && is_registered() && reply.from != router()) return;
@@ -163,11 +166,8 @@ RouterSelection::Answer Session::answer_in(const ReceivedReply& reply) const noe
               std::min(reply.heartbeat_s * kNsPerSecond, keeps_mapping ? kMappingNs : UINT64_MAX)};
 }
 
-void Session::note_answer(std::size_t router, const RouterSelection::Answer& answer,
-                          std::uint64_t now_ns) {
-  selection_.take_answer(router, answer, now_ns);
-  if (answer.accepted && !answer.standby && router == target() && tickets_.is_superseded(router))
-    renew(now_ns);
+void Session::renew_if_superseded(std::size_t router, std::uint64_t now_ns) {
+  if (router == target() && tickets_.is_superseded(router)) renew(now_ns);
 }
 
 // The ticket is dropped while the agent waits for something that no heartbeat reports: the state of
@@ -223,12 +223,13 @@ void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
   if (reply.state == HeartbeatState::kBusy) return take_busy(router, wait_ns, now_ns);
   if (!tickets_.is_valid(router, now_ns)) return;  // a registration is on its way
   if (wait_ns != 0) tickets_.ends_in(router, wait_ns, now_ns);
-  note_answer(router,
-              {.accepted = true,
-               .standby = tickets_.is_standby(router),
-               .leaving = reply.leaving,
-               .heartbeat_ns = heartbeat_ns_},
-              now_ns);
+  selection_.take_answer(router,
+                         {.accepted = true,
+                          .standby = tickets_.is_standby(router),
+                          .leaving = reply.leaving,
+                          .heartbeat_ns = heartbeat_ns_},
+                         now_ns);
+  if (!tickets_.is_standby(router)) renew_if_superseded(router, now_ns);
   if (reply.state == HeartbeatState::kRenewed) heard(router, now_ns);
 }
 

@@ -80,7 +80,7 @@ std::optional<Session::Request> Session::next_registration(const Time& now) {
   const auto due = registers_ ? selection_.next_registration(now.steady_ns) : std::nullopt;
   if (!due) return std::nullopt;
   responses_.asked(due->router);
-  if (const auto ticket = tickets_.send(*due, ++sequence_, now.steady_ns)) {
+  if (const auto ticket = tickets_.send(due->router, due->standby, ++sequence_, now.steady_ns)) {
     const Envelope e = make_heartbeat(identity_.id, identity_.tenant, *ticket, sequence_,
                                       due->standby ? std::uint16_t{0} : selectors_digest_);
     return Request{due->router, {reinterpret_cast<const char*>(&e), sizeof e}};
@@ -128,7 +128,7 @@ std::optional<Session::Request> Session::next_for_selectors(const Time& now) {
   const std::size_t router = selection_.first();
   const std::string body = registration(router, false);
   const std::size_t room = room_beside(body);
-  const bool may_ask = !registers_ || (is_registered() && target() == router);
+  const bool may_ask = !registers_ || (is_registered() && !selection_.registers_elsewhere());
   const auto due =
       selectors_.next(may_ask ? std::optional(room) : std::nullopt, sequence_, now.steady_ns);
   if (!due) return std::nullopt;

@@ -185,7 +185,9 @@ class Session {
   // Whether the agent neither changes its router nor prepares to do so.
   bool is_settled() const noexcept { return selection_.is_settled(); }
   // Whether a planned move waits only for the answer of the next router.
-  bool is_switching() const noexcept { return selection_.is_switching(); }
+  bool is_switching() const noexcept {
+    return selection_.state() == RouterSelection::State::kSwitching;
+  }
   // Something indicates that the first router is down, or that the host has another address.
   void suspect(std::uint64_t now_ns) { selection_.suspect_first(now_ns); }
   void renew(std::uint64_t now_ns) { selection_.renew(now_ns); }
@@ -262,7 +264,9 @@ class Session {
   bool answers_last_sent(const ReceivedReply& reply) const noexcept;
   bool is_current(const ReceivedReply& reply) const noexcept;
   RouterSelection::Answer answer_in(const ReceivedReply& reply) const noexcept;
-  void note_answer(std::size_t router, const RouterSelection::Answer& answer, std::uint64_t now_ns);
+  // Registers again if the target has accepted the agent, but another router may have a later
+  // registration.
+  void renew_if_superseded(std::size_t router, std::uint64_t now_ns);
   void store_ticket(const ReceivedReply& reply, std::uint64_t now_ns);
   void store_terms(const ReceivedReply& reply, std::uint64_t now_ns);
   void watch_return_path(std::uint64_t now_ns);

@@ -10,35 +10,34 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/session/router_selection.hpp"
+#include "sdk/core/session/renewal_schedule.hpp"
 #include "sluice/wire/heartbeat.hpp"
 
 namespace sluice::agentlib {
 
 class Tickets {
  public:
-  Tickets(std::size_t routers, RouterSelection& selection)
-      : routers_(routers), selection_(selection) {}
+  Tickets(std::size_t routers, RenewalSchedule& schedule)
+      : routers_(routers), schedule_(schedule) {}
   // Discards all tickets. Call this when the list of routers changes.
   void reset(std::size_t routers) { routers_.assign(routers, {}); }
 
   // Records that a renewal is sent with this sequence number. Returns the ticket if a heartbeat is
   // sufficient, or nullopt if the caller must send a signed registration.
-  std::optional<Ticket> send(const RouterSelection::Request& due, std::uint32_t sequence,
+  std::optional<Ticket> send(std::size_t index, bool standby, std::uint32_t sequence,
                              std::uint64_t now_ns) noexcept {
-    Router& router = routers_[due.router];
+    Router& router = routers_[index];
     const std::uint32_t tries = router.open++;
     if (tries == 0) router.first_open = sequence;
     router.last_open = sequence;
     // The two forms alternate while nothing answers: the dataplane may have been replaced by an
     // older one, or the control plane may be away.
     const bool is_signed = now_ns >= router.register_ns ? tries % 2 == 0 : tries % 3 == 2;
-    if (!is_signed && is_valid(due.router, now_ns) && router.standby == due.standby)
-      return router.ticket;
-    if (std::exchange(router.asked_changes, selection_.changes()) != selection_.changes())
+    if (!is_signed && is_valid(index, now_ns) && router.standby == standby) return router.ticket;
+    if (std::exchange(router.asked_changes, schedule_.changes()) != schedule_.changes())
       router.asked_sequence = sequence;
     for (Router& other : routers_)
-      if (!due.standby && &other != &router) other.superseded_by = sequence;
+      if (!standby && &other != &router) other.superseded_by = sequence;
     return std::nullopt;
   }
 
@@ -64,7 +63,7 @@ class Tickets {
     router.standby = granted.standby;
     router.changes = router.asked_changes;
     router.until_ns = now_ns + granted.ticket_ns;
-    router.register_ns = now_ns + selection_.between(granted.ticket_ns, 50, 90);
+    router.register_ns = now_ns + schedule_.between(granted.ticket_ns, 50, 90);
     router.is_ending = false;
   }
 
@@ -78,7 +77,7 @@ class Tickets {
   // Returns whether there is a ticket that has not expired, and covers the agent's latest changes.
   bool is_valid(std::size_t index, std::uint64_t now_ns) const noexcept {
     const Router& router = routers_[index];
-    return router.ticket && router.changes == selection_.changes() && now_ns < router.until_ns;
+    return router.ticket && router.changes == schedule_.changes() && now_ns < router.until_ns;
   }
   // Whether another router may have a later registration than this one has answered. That router
   // would take the agent over, because routers compare only the times of signed registrations.
@@ -95,7 +94,7 @@ class Tickets {
   void ends_in(std::size_t index, std::uint64_t wait_ns, std::uint64_t now_ns) noexcept {
     Router& router = routers_[index];
     if (std::exchange(router.is_ending, true)) return;
-    router.register_ns = std::min(router.register_ns, now_ns + selection_.between(wait_ns, 0, 90));
+    router.register_ns = std::min(router.register_ns, now_ns + schedule_.between(wait_ns, 0, 90));
   }
   // Makes the first renewal from `time_ns` on a signed registration.
   void register_at(std::size_t index, std::uint64_t time_ns) noexcept {
@@ -109,7 +108,7 @@ class Tickets {
     bool is_ending = false;         // ends_in() was called for this ticket.
     std::uint64_t until_ns = 0;     // When the ticket expires.
     std::uint64_t register_ns = 0;  // The first renewal from this time on is signed.
-    std::uint64_t changes = 0;      // The RouterSelection::changes() that the ticket covers.
+    std::uint64_t changes = 0;      // The RenewalSchedule::changes() that the ticket covers.
     std::uint64_t asked_changes = UINT64_MAX;  // The same for the last registration sent.
     std::uint32_t asked_sequence = 0;          // The first registration with `asked_changes`.
     std::uint32_t open = 0;                    // The number of requests since the last answer.
@@ -124,7 +123,7 @@ class Tickets {
   }
 
   std::vector<Router> routers_;
-  RouterSelection& selection_;
+  RenewalSchedule& schedule_;
 };
 
 }  // namespace sluice::agentlib

@@ -7,13 +7,7 @@
 
 namespace sluice::agentlib::router_selection_test {
 
-using Settled = RouterSelection::Settled;
-using FailingOver = RouterSelection::FailingOver;
-using Probing = RouterSelection::Probing;
-using Copying = RouterSelection::Copying;
-using CatchingUp = RouterSelection::CatchingUp;
-using Confirming = RouterSelection::Confirming;
-using Switching = RouterSelection::Switching;
+using State = RouterSelection::State;
 
 // The agent is registered at router 0, and router 1 is its standby.
 class RouterSelectionTest : public ::testing::Test {
@@ -27,12 +21,13 @@ class RouterSelectionTest : public ::testing::Test {
               std::optional<std::uint32_t> sequence = std::nullopt) {
     responses_.asked(router);
     responses_.answered(router);
-    const std::size_t first = selection_.first();
-    selection_.take_router_status(router, reply, is_closing_);
-    selection_.take_answer(router, {true, reply.standby, reply.leaving, kNsPerSecond}, now_ns_);
+    selection_.take_acceptance(router, reply, {true, reply.standby, reply.leaving, kNsPerSecond},
+                               is_closing_, now_ns_);
     ++sequence_;
-    if (!reply.standby)
-      selection_.take_acceptance(reply, sequence.value_or(sequence_), sequence_, first, now_ns_);
+    if (!reply.standby) {
+      selectors_.take(reply, sequence.value_or(sequence_), sequence_, now_ns_);
+      selection_.confirm_copy(sequence.value_or(sequence_), now_ns_);
+    }
     wait(0);
   }
   void wait(std::uint64_t seconds) {
@@ -44,9 +39,15 @@ class RouterSelectionTest : public ::testing::Test {
     selection_.fail_over(now_ns_);
     accept(1, reply);
     accept(0, {.failback = reply.failback, .standby = true});
-    EXPECT_TRUE(selection_.is<Settled>());
+    EXPECT_TRUE(selection_.is_settled());
     wait(3);
     accept(0, {.failback = reply.failback, .standby = true});
+  }
+  void await_return() {
+    selection_.fail_over(now_ns_);
+    accept(1, {.failback = true});
+    accept(0, {.failback = true, .standby = true});
+    EXPECT_EQ(selection_.state(), State::kAwaitingReturn);
   }
   void unlist_first_router() {
     const RouterList list{.routers = {{}, {}}, .before = {0, 1}, .leaves_first = true};
@@ -63,15 +64,15 @@ class RouterSelectionTest : public ::testing::Test {
 
 TEST_F(RouterSelectionTest, FailsOverAfterThreeUnansweredRegistrations) {
   for (int i = 0; i < 4; ++i) {
-    EXPECT_TRUE(selection_.is<Settled>());
+    EXPECT_EQ(selection_.state(), State::kStaying);
     wait(1);
     EXPECT_EQ(selection_.next_registration(now_ns_), RouterSelection::Request{i < 3 ? 0U : 1U});
   }
-  EXPECT_TRUE(selection_.is<FailingOver>());
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
   EXPECT_EQ(selection_.first(), 0U);
   EXPECT_TRUE(selection_.announcement(1, false).is_arriving);
   accept(1);
-  EXPECT_TRUE(selection_.is<Settled>());
+  EXPECT_EQ(selection_.state(), State::kStaying);
   EXPECT_EQ(selection_.first(), 1U);
 }
 
@@ -83,19 +84,19 @@ TEST_F(RouterSelectionTest, ASecondFailoverDoesNotSkipTheNextRouter) {
 
 TEST_F(RouterSelectionTest, SwitchesAtOnceWithoutSelectors) {
   accept(0, {.leaving = true});
-  EXPECT_TRUE(selection_.is_switching());
+  EXPECT_EQ(selection_.state(), State::kSwitching);
   EXPECT_FALSE(selection_.holds_changes());
   accept(1);
-  EXPECT_TRUE(selection_.is<Settled>());
+  EXPECT_EQ(selection_.state(), State::kStaying);
 }
 
 TEST_F(RouterSelectionTest, StaysIfTheNextRouterRefusesTheAgent) {
   accept(0, {.leaving = true});
   selection_.take_answer(1, {.accepted = false}, now_ns_);
-  EXPECT_FALSE(selection_.is_switching());
+  EXPECT_EQ(selection_.state(), State::kStaying);
   EXPECT_TRUE(selection_.is_settled());
   wait(0);
-  EXPECT_TRUE(selection_.is<Settled>());
+  EXPECT_EQ(selection_.state(), State::kStaying);
   EXPECT_EQ(selection_.first(), 0U);
 }
 
@@ -103,18 +104,73 @@ TEST_F(RouterSelectionTest, AMoveToASilentRouterIsAFailover) {
   responses_.asked(1);
   responses_.asked(1);
   accept(0, {.leaving = true});
-  EXPECT_TRUE(selection_.is<FailingOver>());
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
 }
 
 TEST_F(RouterSelectionTest, AReturnIsAPlannedMove) {
   fail_and_recover({.failback = true});
-  EXPECT_TRUE(selection_.is<Switching>());
+  EXPECT_EQ(selection_.state(), State::kSwitching);
   accept(0);
   EXPECT_EQ(selection_.first(), 0U);
 }
 
+TEST_F(RouterSelectionTest, AReturnPassesThroughAllStates) {
+  selection_.fail_over(now_ns_);
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
+  accept(1, {.failback = true});
+  EXPECT_EQ(selection_.state(), State::kSeekingPreferred);
+  for (int heartbeat = 0; heartbeat < 2; ++heartbeat) {
+    accept(0, {.failback = true, .standby = true});
+    EXPECT_EQ(selection_.state(), State::kAwaitingReturn);
+    wait(1);
+  }
+  accept(0, {.failback = true, .standby = true});
+  EXPECT_EQ(selection_.state(), State::kSwitching);
+  accept(0, {.failback = true});
+  EXPECT_EQ(selection_.state(), State::kStaying);
+}
+
+TEST_F(RouterSelectionTest, TheDelayBeginsAgainIfThePreferredRouterFails) {
+  await_return();
+  wait(3);
+  selection_.take_answer(0, {.accepted = false, .standby = true}, now_ns_);
+  EXPECT_EQ(selection_.state(), State::kSeekingPreferred);
+  accept(0, {.failback = true, .standby = true});
+  EXPECT_EQ(selection_.state(), State::kAwaitingReturn);
+}
+
+TEST_F(RouterSelectionTest, AFailureOfTheFirstRouterEndsTheWaitForAReturn) {
+  await_return();
+  selection_.fail_over(now_ns_);
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
+  EXPECT_EQ(selection_.target(), 0U);
+}
+
+TEST_F(RouterSelectionTest, DisablingFailbackEndsTheWaitForAReturn) {
+  await_return();
+  accept(1, {.failback = false});
+  EXPECT_EQ(selection_.state(), State::kStaying);
+}
+
+TEST_F(RouterSelectionTest, SeeksThePreferredRouterAgainAfterARefusedReturn) {
+  fail_and_recover({.failback = true});
+  selection_.take_answer(0, {.accepted = false}, now_ns_);
+  EXPECT_EQ(selection_.state(), State::kSeekingPreferred);
+}
+
+TEST_F(RouterSelectionTest, ARefusedSwitchBecomesAFailoverToAThirdRouter) {
+  const RouterList list{.routers = {{}, {}, {}}, .before = {0, 1, 2}, .leaves_first = true};
+  responses_.renumber(list);
+  selection_.set_routers(list, 1, true, now_ns_);
+  EXPECT_EQ(selection_.state(), State::kSwitching);
+  selection_.take_answer(1, {.accepted = false}, now_ns_);
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
+  EXPECT_EQ(selection_.target(), 2U);
+}
+
 TEST_F(RouterSelectionTest, APinnedAgentDoesNotReturn) {
   fail_and_recover({.failback = true, .pinned = true});
+  EXPECT_EQ(selection_.state(), State::kStaying);
   EXPECT_EQ(selection_.target(), 1U);
 }
 
@@ -177,24 +233,24 @@ class SubscriberMoveTest : public RouterSelectionTest {
 
 TEST_F(SubscriberMoveTest, PassesThroughAllStatesWithoutAGap) {
   accept(0, {.leaving = true});
-  EXPECT_TRUE(selection_.is<Probing>());
+  EXPECT_EQ(selection_.state(), State::kProbing);
   EXPECT_FALSE(selection_.announcement(0, false).is_moving);
   copy_part();
-  EXPECT_TRUE(selection_.is<Copying>());
+  EXPECT_EQ(selection_.state(), State::kCopying);
   EXPECT_TRUE(selection_.announcement(0, false).is_moving);
   EXPECT_FALSE(selection_.holds_changes());
   subscribe("a=3");
   copy_part();
-  EXPECT_TRUE(selection_.is<CatchingUp>());
+  EXPECT_EQ(selection_.state(), State::kCatchingUp);
   EXPECT_TRUE(selection_.holds_changes());
   copy_part();
-  EXPECT_TRUE(selection_.is<Confirming>());
+  EXPECT_EQ(selection_.state(), State::kConfirming);
   EXPECT_EQ(selection_.target(), 0U);
   accept(0, {.leaving = true});
-  EXPECT_TRUE(selection_.is_switching());
+  EXPECT_EQ(selection_.state(), State::kSwitching);
   EXPECT_TRUE(selection_.holds_changes());
   accept(1, {.selectors = stored_});
-  EXPECT_TRUE(selection_.is<Settled>());
+  EXPECT_EQ(selection_.state(), State::kStaying);
   EXPECT_FALSE(selectors_.wanted().has_work());
   EXPECT_EQ(selectors_.take_gaps(), 0U);
 }
@@ -202,59 +258,95 @@ TEST_F(SubscriberMoveTest, PassesThroughAllStatesWithoutAGap) {
 TEST_F(SubscriberMoveTest, AReplyFromBeforeTheEndOfTheCopyConfirmsNothing) {
   drain_and_copy();
   accept(0, {.leaving = true}, sequence_ - 1);
-  EXPECT_TRUE(selection_.is<Confirming>());
+  EXPECT_EQ(selection_.state(), State::kConfirming);
 }
 
 TEST_F(SubscriberMoveTest, AFailureBeforeTheConfirmationIsAFailoverWithAGap) {
   drain_and_copy();
   selection_.fail_over(now_ns_);
   wait(0);
-  EXPECT_TRUE(selection_.is<FailingOver>());
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
   accept(1, {.selectors = stored_});
   EXPECT_EQ(selectors_.take_gaps(), 1U);
 }
 
+TEST_F(SubscriberMoveTest, AFailureDuringTheCopyIsAFailoverAtOnce) {
+  accept(0, {.leaving = true});
+  copy_part();
+  selection_.fail_over(now_ns_);
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
+  wait(0);
+  EXPECT_EQ(selection_.due_copy(now_ns_), nullptr);
+}
+
+TEST_F(SubscriberMoveTest, AFailedSwitchEndsUnlessTheCopyIsConfirmedAgain) {
+  drain_and_copy();
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    accept(0, {.leaving = true});
+    EXPECT_EQ(selection_.state(), State::kSwitching);
+    selection_.take_answer(1, {.accepted = false}, now_ns_);
+    EXPECT_EQ(selection_.state(), State::kSwitchFailed);
+    EXPECT_FALSE(selection_.is_settled());
+  }
+  wait(0);
+  EXPECT_EQ(selection_.state(), State::kStaying);
+  EXPECT_FALSE(selection_.holds_changes());
+}
+
+TEST_F(SubscriberMoveTest, AReturnCopiesTheSelectorsFirst) {
+  fail_and_recover({.failback = true});
+  EXPECT_EQ(selection_.state(), State::kProbing);
+  copy_part();
+  copy_part();
+  EXPECT_EQ(selection_.state(), State::kConfirming);
+  accept(1, {.failback = true});
+  EXPECT_EQ(selection_.state(), State::kSwitching);
+  accept(0, {.failback = true, .selectors = stored_});
+  EXPECT_EQ(selection_.state(), State::kStaying);
+  EXPECT_EQ(selection_.first(), 0U);
+}
+
 TEST_F(SubscriberMoveTest, LeavesARouterThatIsCutOffWithoutACopy) {
   accept(0, {.leaving = true, .alone = true});
-  EXPECT_TRUE(selection_.is<FailingOver>());
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
 }
 
 TEST_F(SubscriberMoveTest, StaysAtADrainingRouterIfTheNextOneIsSilent) {
   accept(0, {.leaving = true});
   wait(4);
-  EXPECT_TRUE(selection_.is<Probing>());
+  EXPECT_EQ(selection_.state(), State::kProbing);
   wait(1);
-  EXPECT_TRUE(selection_.is<Settled>());
+  EXPECT_EQ(selection_.state(), State::kStaying);
 }
 
 TEST_F(SubscriberMoveTest, LeavesAnUnlistedRouterEvenIfTheNextOneIsSilent) {
   unlist_first_router();
-  EXPECT_TRUE(selection_.is<Probing>());
+  EXPECT_EQ(selection_.state(), State::kProbing);
   wait(5);
-  EXPECT_TRUE(selection_.is<FailingOver>());
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
 }
 
 TEST_F(SubscriberMoveTest, LeavesADrainingRouterEvenIfItsSelectorsAreRefused) {
   accept(0, {.leaving = true});
   copy_part(agent::Refusal::kLimit);
-  EXPECT_TRUE(selection_.is<FailingOver>());
+  EXPECT_EQ(selection_.state(), State::kFailingOver);
 }
 
 TEST_F(SubscriberMoveTest, DoesNotReturnIfItsSelectorsAreRefused) {
   fail_and_recover({.failback = true});
   copy_part(agent::Refusal::kLimit);
-  EXPECT_TRUE(selection_.is<Settled>());
+  EXPECT_EQ(selection_.state(), State::kStaying);
   EXPECT_EQ(selection_.first(), 1U);
 }
 
 TEST_F(SubscriberMoveTest, CancellingTheCopyEndsAPreparationButNotASwitch) {
   drain_and_copy();
   selection_.cancel_copy();
-  EXPECT_TRUE(selection_.is<Settled>());
+  EXPECT_EQ(selection_.state(), State::kStaying);
   drain_and_copy();
   accept(0, {.leaving = true});
   selection_.cancel_copy();
-  EXPECT_TRUE(selection_.is_switching());
+  EXPECT_EQ(selection_.state(), State::kSwitching);
   EXPECT_FALSE(selection_.holds_changes());
 }
 
