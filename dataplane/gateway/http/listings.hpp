@@ -28,9 +28,8 @@ namespace mcp {
 class ServerLists;
 }
 
-// A list that may still be on its way.
-template <class List>
 // Holds a list that is being fetched, and wakes the requests that wait for it.
+template <class List>
 struct Awaited {
   bool is_ready = false;
   List list = {};
@@ -84,12 +83,14 @@ class Listings {
   std::shared_ptr<mcp::ServerLists> of_mcp;  // ServerLists::of() creates this object on first use.
 
  private:
+  // Fetches one list from the router, and removes itself from `capabilities_` when it expires.
   class CapabilityFetch;
 
   FleetCaller& caller_;
   Clock& clock_;
   // The router limits the requests of the whole gateway, and heartbeats must get through.
   RateLimit lookups_{64, 10 * kNsPerMs};
+  // The pending and recent fetches. A key consists of the pattern, a space and `after`.
   std::map<std::string, std::shared_ptr<CapabilityFetch>> capabilities_;
 };
 

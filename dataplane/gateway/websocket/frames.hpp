@@ -220,8 +220,9 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   // The following functions are defined in frames_asking.cpp.
 
   void take_call(const ClientFrame& frame);
-  // Lets a call inherit from the incoming call in its field `parent`, including the priority and
-  // trace context. Fails if the parent is invalid, or has ended and the call is a request.
+  // Applies the incoming call in the frame's field `parent`, if any. Its priority and trace context
+  // are defaults for `ask`, and it becomes `ask.parent` only if it wants a reply. Fails if the
+  // field is invalid, or if the parent has ended and `ask` is a request.
   std::optional<Failure> follow_parent(const ClientFrame& frame, Ask& ask) const;
   // Queues the next part of the client's streamed message.
   void take_upload(OutgoingCall& asked, const ClientFrame& frame);

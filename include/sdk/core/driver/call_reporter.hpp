@@ -20,9 +20,11 @@ class CallReporter {
  public:
   CallReporter(Engine& engine, Session& session, std::uint64_t seed);
 
-  // Adopts the router's latest terms for reports. Call this after each input for the session.
+  // Adopts the router's latest terms, which enable or disable counting. Discards a report that the
+  // previous router may have counted. Call this after each input for the session.
   void follow(std::uint64_t now_ns);
-  // Handles a heartbeat reply. Returns false if the reply does not concern a report.
+  // Handles a heartbeat reply. A confirmation ends the current report and sets the interval, and a
+  // rejected ticket renews the registration. Returns false if the reply does not concern a report.
   bool take_answer(const Envelope& envelope, std::uint64_t now_ns);
 
   std::uint64_t next_ns() const noexcept {
@@ -35,7 +37,8 @@ class CallReporter {
   }
   // Keeps the current report below its retry limit. Call this while the router answers nothing.
   void extend_retries() noexcept { tries_ = std::min(tries_, kBackOffSteps); }
-  // Returns the datagram to send now, if any.
+  // Returns the datagram to send now, if any: a new report, or a repetition with exponential
+  // backoff. A report is discarded after 30 tries.
   std::optional<std::string> next(std::uint32_t datagram_bytes, std::uint64_t round_trip_ns,
                                   std::uint64_t now_ns);
 
@@ -46,8 +49,10 @@ class CallReporter {
   std::vector<std::string> take_rest(std::uint32_t datagram_bytes, std::uint64_t now_ns);
 
  private:
+  // The pause between the tries of a report doubles at most this often.
   static constexpr std::uint32_t kBackOffSteps = 12;
 
+  // Limits the router's interval to the valid range, stores it, and draws a new `wait_ns_`.
   void set_interval(std::uint64_t interval_ms);
   // Serialises the counted calls into pending reports, and resets the counts.
   void write(std::uint32_t datagram_bytes, std::uint64_t now_ns);
@@ -62,6 +67,7 @@ class CallReporter {
   QuickRandom random_;
   // The ticket authenticates reports. Without one, nothing is counted or reported.
   std::optional<Ticket> ticket_;
+  // The router whose terms were last adopted.
   Id router_;
   // The value of ReportTerms::replies when the terms were last adopted.
   std::uint32_t followed_ = 0;
@@ -71,6 +77,7 @@ class CallReporter {
   // The payloads of the pending reports. The last element is sent first, at `due_ns_`.
   std::vector<std::string> waiting_;
   std::uint64_t due_ns_ = 0;
+  // When write() last ran. Each datagram states its delay since then.
   std::uint64_t written_ns_ = 0;
   // How often the current report was sent, and the numbers that identify it.
   std::uint32_t tries_ = 0;

@@ -16,12 +16,13 @@ class HeldPosts {
   bool empty() const noexcept { return posts_.empty(); }
   bool is_full() const noexcept { return posts_.size() >= kMaxPosts; }
 
+  // Stores a copy of the datagram. The caller must check is_full() afterwards.
   void add(const Datagram& post) {
     const Bytes head = std::as_bytes(std::span(&post.head, 1)).first(post.head_bytes);
     std::vector<std::byte>& bytes = posts_.emplace_back(head.begin(), head.end());
     bytes.insert(bytes.end(), post.body.begin(), post.body.end());
   }
-  // Returns the datagrams in their order.
+  // Removes all datagrams, and returns them in their order.
   std::vector<std::vector<std::byte>> take() noexcept { return std::exchange(posts_, {}); }
 
  private:

@@ -18,6 +18,7 @@ class MoveFilter {
   void note_move(std::uint64_t now_ns) noexcept { until_ns_ = now_ns + (5 * kNsPerSecond); }
 
   // Returns true if another router has already delivered this post, so the caller must drop it.
+  // While the filter is enabled, it remembers each new post to all replicas.
   bool is_copy(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
     constexpr std::size_t kMaxPosts = 65'536;
     if (now_ns >= until_ns_) {

@@ -16,15 +16,17 @@ class RouterWatch {
  public:
   enum class Step : std::uint8_t { kNothing, kProbe, kGiveUp };
 
-  // Call this when something should now arrive from the router.
+  // Starts the timer for probes, unless it runs. Call this when something should now arrive from
+  // the router.
   void expect(std::uint64_t now_ns) noexcept {
     if (due_ns_ == kNever) due_ns_ = now_ns + kSilenceNs + round_trip_ns_;
   }
-  // Call this when there is a sign that the router is down: it is probed at once.
+  // Makes a probe due at once, unless probing has begun or the router was heard within kSilenceNs.
+  // Call this when there is a sign that the router is down.
   void suspect(std::uint64_t now_ns) noexcept {
     if (probes_ == 0 && now_ns >= heard_ns_ + kSilenceNs) due_ns_ = std::min(due_ns_, now_ns);
   }
-  // Call this for each datagram from the router.
+  // Stops the timer and the probes. Call this for each datagram from the router.
   void heard(std::uint64_t now_ns) noexcept {
     heard_ns_ = now_ns;
     due_ns_ = kNever;
@@ -50,6 +52,7 @@ class RouterWatch {
   }
 
  private:
+  // After this silence plus a round trip, the router gets kProbes echo requests, kGapNs apart.
   static constexpr std::uint64_t kSilenceNs = 100 * kNsPerMs;
   static constexpr std::uint64_t kGapNs = 25 * kNsPerMs;
   static constexpr std::uint32_t kProbes = 4;

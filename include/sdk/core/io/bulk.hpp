@@ -17,7 +17,8 @@ namespace sluice::agentlib {
 // The sending side of one socket.
 class Outbox {
  public:
-  static constexpr std::size_t kMost = 128;  // datagrams a call
+  // One call of send() takes at most this many datagrams.
+  static constexpr std::size_t kMost = 128;
 
   // Sends as many datagrams as the kernel accepts at once, and returns their number; or -1, see
   // errno.
@@ -26,13 +27,15 @@ class Outbox {
   void try_again() noexcept { joins_ = true; }
 
  private:
+  // UDP_SEGMENT is used. This is cleared when the kernel accepts only single datagrams.
   bool joins_ = true;
 };
 
 // The receiving side; may serve several sockets in turn.
 class Inbox {
  public:
-  static constexpr std::size_t kSlots = 16;  // what one call receives, joined datagrams or single
+  // One call of receive() fills at most this many buffers, each with a single or a joined datagram.
+  static constexpr std::size_t kSlots = 16;
 
   Inbox();
   // Lets the kernel join datagrams of this socket, if it can.

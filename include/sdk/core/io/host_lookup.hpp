@@ -18,12 +18,15 @@ class HostLookup {
   // A successful answer has at least one address, and the preferred one comes first.
   using Answer = Result<std::vector<IpAddress>>;
 
+  // Starts a lookup in a detached thread, and abandons any earlier one.
   void begin(const std::string& name);
+  // Returns whether a lookup has begun whose answer has not been taken.
   bool is_open() const noexcept { return shared_ != nullptr; }
   // Returns the answer once it has arrived, which ends the lookup.
   std::optional<Answer> take();
 
  private:
+  // The name and the result, which the resolver's thread keeps alive.
   struct Shared;
 
   std::shared_ptr<Shared> shared_;

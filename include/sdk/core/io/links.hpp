@@ -32,11 +32,12 @@ class Links final : public Network {
 
   // Makes the memory for routers on this host. Call this first.
   Status share_memory();
-  // Keeps the links of the routers that stay. No other thread may use any function meanwhile. After
-  // an error, a new router on this host cannot be reached.
+  // Replaces the routers, and keeps the links of those that stay. No other thread may use any
+  // function meanwhile. After an error, a new router on this host cannot be reached.
   Status set_routers(const RouterList& list);
   // Opens the socket for a router, unless it is open.
   Status open(std::size_t router);
+  // Returns the number of routers.
   std::size_t size() const noexcept { return sockets_.size(); }
 
   // Sends the datagrams in order. Those that the kernel does not accept within a few milliseconds
@@ -57,13 +58,16 @@ class Links final : public Network {
   // The known reason why a router does not answer, if there is one. `doing` begins the text of a
   // socket's error; by default, that says whether it was sending or receiving.
   std::optional<Error> why_silent(std::size_t router, const char* doing = nullptr) const;
-  // Any thread. While a thread sleeps on the descriptors, routers on this host must signal when
-  // they send. Returns false if something has already arrived.
+  // Enables the signals of routers on this host before a thread sleeps on the descriptors. Returns
+  // false if something has already arrived. Any thread may call this and the next three functions.
   bool prepare_to_sleep() noexcept;
+  // Sets whether routers on this host make their descriptor readable when they send.
   void set_signals(bool on) noexcept;
+  // Returns whether datagrams wait in shared memory. Sockets are not checked.
   bool has_input() const noexcept {
     return std::ranges::any_of(attached_, [](const Attachment* one) { return one->has_input(); });
   }
+  // Returns whether any router is configured to use shared memory.
   bool has_attachments() const noexcept { return !attached_.empty(); }
 
   std::optional<Endpoint> source(std::size_t router) const override;
@@ -82,30 +86,42 @@ class Links final : public Network {
   // How many datagrams the sockets have dropped because they were not read in time. Wraps around.
   std::uint32_t overflows() const noexcept;
 
-  // The descriptors to wait for: all open sockets, and the reports of changed addresses.
+  // Returns the descriptors to wait for: the open sockets, the signals of routers on this host, and
+  // the reports of changed addresses.
   const std::vector<pollfd>& descriptors() const noexcept { return polls_; }
 
  private:
   struct SocketError {
     int number = 0;  // errno; 0: none, or data came after it
+    // The failed action for the error's text: "sending to" or "receiving from".
     const char* doing = "";
   };
 
+  // Writes to a router's shared memory, and silently drops what does not fit within 3 ms. Fails
+  // only if the router is down.
   Status send_to_attached(Attachment& router, std::span<const Datagram> datagrams);
 
   std::vector<RouterAddress> routers_;
   std::optional<Endpoint> local_;
-  std::vector<std::unique_ptr<Attachment>> attachments_;  // of routers on this host
-  std::vector<Attachment*> attached_;                     // those that exist
-  std::vector<std::optional<agent::UdpSocket>> sockets_;  // of all others
-  std::vector<SocketError> errors_;                       // the last one of each socket
-  std::vector<Outbox> outboxes_;                          // of the sockets
+  // The shared memory of each router, which is null unless it is on this host.
+  std::vector<std::unique_ptr<Attachment>> attachments_;
+  // The elements of `attachments_` that are not null.
+  std::vector<Attachment*> attached_;
+  // Each router's socket, if it is open, with its last error and its sending side.
+  std::vector<std::optional<agent::UdpSocket>> sockets_;
+  std::vector<SocketError> errors_;
+  std::vector<Outbox> outboxes_;
   Inbox inbox_;
-  std::vector<Bytes> in_memory_;     // datagrams of a router on this host
-  std::span<const Bytes> received_;  // these, or those of the inbox
+  // The datagrams that were last received through shared memory.
+  std::vector<Bytes> in_memory_;
+  // Refers to `in_memory_`, or to the datagrams of `inbox_`.
+  std::span<const Bytes> received_;
+  // Receives the kernel's reports of changed addresses.
   UniqueFd netlink_;
-  std::uint64_t moves_ = 0;             // of all sockets, at the last follow_addresses()
-  std::uint32_t closed_overflows_ = 0;  // of sockets that are closed
+  // How often the sockets had changed their source address at the last follow_addresses().
+  std::uint64_t moves_ = 0;
+  // The share of overflows() from sockets that have been closed.
+  std::uint32_t closed_overflows_ = 0;
   std::vector<pollfd> polls_;
 };
 

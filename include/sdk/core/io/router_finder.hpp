@@ -31,15 +31,18 @@ class RouterFinder {
   std::uint64_t next_ns() const noexcept { return due_ns_; }
   // Returns whether the list of routers may have changed since take_list().
   bool has_changes() const noexcept { return has_changes_; }
-  // Returns the new list, if there is one. Pass it to both the Driver and the Links.
+  // Resets has_changes(), and returns the new list if it differs from the session's. The list asks
+  // for a move if the first router is unlisted or silent. Pass it to both the Driver and the Links.
   std::optional<RouterList> take_list(const Session& session, std::uint64_t now_ns);
 
  private:
+  // One configured router.
   struct Entry {
     // For a host name, `router` contains the address in use, and `addresses` the latest answer.
     RouterAddress router;
     std::vector<IpAddress> addresses;
     HostLookup lookup;
+    // When follow_name() last began a lookup, or 0.
     std::uint64_t asked_ns = 0;
     // Why the name has never been resolved, and whether the program was warned of that.
     std::optional<Error> problem;
@@ -49,25 +52,36 @@ class RouterFinder {
   };
 
   explicit RouterFinder(const std::string& file) : file_(file) {}
+  // Replaces the configured routers. A host name that stays keeps its address and its lookup.
   void set_entries(const std::vector<RouterAddress>& routers);
   // Returns the configured routers that have an address.
   std::vector<RouterAddress> wanted() const;
+  // Stores the result of a finished lookup, and moves the entry to the name's next address that is
+  // not in use. Returns whether its address has changed.
   bool take_answer(Entry& entry);
+  // Does the work of look(): follows a move, the file and the host names, and sets the timers.
   void check_sources(Driver& driver, std::uint64_t now_ns);
+  // Takes the routers from the agent's file if a check is due and the file has changed. Ignores a
+  // file without usable routers.
   void follow_file(std::uint64_t now_ns);
+  // Takes a lookup's answer, and warns once if the name has no address. Resolves an unknown or
+  // silent name again every 30 s, or every 2 s while the agent has no working router.
   void follow_name(Entry& entry, Driver& driver, std::uint64_t now_ns);
+  // Clears `is_leaving_` once the agent has settled. If its router is configured, a new list drops
+  // the old one; otherwise the agent tries to leave again after 30 s.
   void end_leaving(const Session& session, std::uint64_t now_ns);
 
   FollowedFile file_;
   std::vector<Entry> entries_;
   bool has_changes_ = false;
-  // The agent is moving away from a router that is no longer configured.
+  // The agent is moving away from a router that is silent or no longer configured.
   bool is_leaving_ = false;
   std::uint64_t due_ns_ = 0;
+  // Until this time, look() does nothing unless `is_leaving_` is set.
   std::uint64_t quiet_until_ns_ = 0;
   // When the file is checked next.
   std::uint64_t file_ns_ = 0;
-  // When the agent tries again to leave such a router.
+  // When the agent tries again to leave a router that is no longer configured.
   std::uint64_t leave_again_ns_ = kNever;
 };
 

@@ -17,25 +17,35 @@
 
 namespace sluice::job_client {
 
+// The address of the capability that sluice-jobs serves.
 inline constexpr char kDaemon[] = "@sluice/jobs";
 
 struct JobStatus {
   std::string id;
+  // The job's destination, and the service that has submitted it.
   std::string to;
   std::string service;
+  // One of "waiting", "running", "done", "failed" and "cancelled".
   std::string state;
+  // The number of attempts that count, including a running one.
   std::uint32_t attempt = 0;
-  std::uint64_t due_ms = 0;  // Both count from the Unix epoch, and are 0 if they do not apply.
+  // When a waiting job may run, and when an open job expires. Both count from the Unix epoch, and
+  // are 0 if they do not apply.
+  std::uint64_t due_ms = 0;
   std::uint64_t ends_ms = 0;
+  // The last failure, if any.
   std::optional<agentlib::Failure> error;
   // The message type of the result, and the worker that has sent it.
   std::uint16_t type = 0;
   Id from;
+  // This is set if the submitter's pass expires before the job's lifetime ends.
   std::string warning;
 
+  // Reads the fields of a reply. Missing or malformed fields keep their defaults.
   static JobStatus of(const jobs::Fields& fields);
   bool is_open() const { return state == "waiting" || state == "running"; }
   // Returns why there is no result: the last error, a cancellation, or a timeout for an open job.
+  // Returns nullopt if the job is done.
   std::optional<agentlib::Failure> why_no_result() const;
 };
 
@@ -46,12 +56,14 @@ struct Reply {
   // After perform(), this owns the bytes.
   std::unique_ptr<sluice_message, decltype(&sluice_free)> message{nullptr, sluice_free};
 
-  // Fails unless the daemon has sent the text.
+  // Parses a reply, whose `bytes` then point into `text`. Fails if it is malformed, or if `sender`
+  // is not the daemon.
   static std::expected<Reply, agentlib::Failure> read(std::string_view text,
                                                       const sluice_caller* sender);
 };
 
 struct Request {
+  // The protocol's name of the operation, such as "submit" or "result".
   std::string_view op;
   jobs::Fields fields = {};  // A submission without `key` gets a random one.
   std::string_view bytes = {};
@@ -75,6 +87,8 @@ class Operation {
 
   Operation(const Request& request, std::uint64_t now_ns);
 
+  // Returns the call to make now, with the time limits that remain. For `result`, the payload also
+  // tells the daemon how long to wait for the job.
   Call next_call(std::uint64_t now_ns);
   // Returns the nanoseconds to pause before the next call, or the error that ends the operation.
   std::expected<std::uint64_t, agentlib::Failure> after_failure(agentlib::Failure failure,
@@ -85,15 +99,22 @@ class Operation {
   void expire(std::uint64_t now_ns) noexcept { deadline_ns_ = resend_until_ns_ = now_ns; }
 
  private:
+  // The encoded request, and the length of its first line without the `wait` field.
   std::string payload_;
   std::size_t line_bytes_ = 0;
+  // When the whole operation times out, or UINT64_MAX.
   std::uint64_t deadline_ns_;
+  // Calls that fail because of an outage are repeated until this time.
   std::uint64_t resend_until_ns_;
+  // The pause before the next retry, which doubles from 50 ms to 1 s.
   std::uint64_t pause_ns_;
+  // The operation is `result`, which polls until the job has ended.
   bool is_result_;
   // The operation retries until its deadline, rather than for Request::wait_ms.
   bool is_persistent_;
+  // The submission's key was generated here, so a retry by the program could duplicate the job.
   bool has_random_key_;
+  // A failed call may have reached the daemon. The final error reports this.
   bool may_have_arrived_ = false;
 };
 

@@ -25,6 +25,7 @@ class Feed {
   // An open call, and the records that it carries.
   struct Sent {
     std::uint64_t call = 0;
+    // When the call was submitted, and the size of its payload.
     std::uint64_t time_ns = 0;
     std::size_t bytes = 0;
     std::vector<Delivery> deliveries;
@@ -35,11 +36,13 @@ class Feed {
   const Id& subscriber() const noexcept { return subscriber_; }
   Fifo<Delivery, 1024>& queue() noexcept { return queue_; }
   std::vector<Sent>& sent() noexcept { return sent_; }
+  // Returns the number of records that are queued or in flight.
   std::size_t backlog() const noexcept { return queue_.size() + sent_records_; }
 
-  // Begins the next call if the window allows it. Its event goes to `events`, with this as `user`.
+  // Submits a call with the next record or batch. Its event goes to `events`, with this object as
+  // `user`. Returns false if the queue is empty or the window is full.
   bool send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns);
-  // Removes and returns the entry of a call that has ended.
+  // Removes and returns the entry of a call that has ended. Raises `max_calls_` if records wait.
   Sent take_ended(std::uint64_t call);
 
  private:
@@ -53,8 +56,10 @@ class Feed {
   Id subscriber_;
   Fifo<Delivery, 1024> queue_;
   std::vector<Sent> sent_;
-  // Open calls time out, so under a rate limit the records must wait in the queue instead.
+  // The limit of open calls. They can time out, so under a rate limit this falls back to kMinCalls,
+  // and the records wait in the queue instead.
   std::size_t max_calls_ = kMinCalls;
+  // The totals of the calls in `sent_`.
   std::size_t sent_records_ = 0;
   std::size_t sent_bytes_ = 0;
 };

@@ -19,8 +19,10 @@
 namespace sluice::agentlib {
 
 struct Subscriber {
-  std::uint64_t group = 0;  // is 0 without a group
+  // The id of the subscriber's group, or 0 if it has none.
+  std::uint64_t group = 0;
   Id agent;
+  // The lookup has reported that the routers cannot reach the agent.
   bool is_unreachable = false;
   // A hash of the name of the subscriber's router.
   std::uint32_t router = 0;
@@ -54,6 +56,7 @@ struct Publication {
   std::size_t open = 0;  // lookups and deliveries without an outcome
   // This is set if the lookup of the subscribers has failed.
   std::optional<Error> error;
+  // The result for each subscriber, whose reason is SLUICE_OK after a confirmation.
   std::map<Id, Failure> outcomes;
   std::vector<std::string> silent_routers;
   bool is_cancelled = false;  // If this is set during the lookup, nothing is sent.
@@ -90,6 +93,7 @@ struct OutgoingRecord : RecordOptions {
   AudiencePtr audience = nullptr;
   // The group members that were chosen for this record.
   std::vector<Id> members = {};
+  // Charges the record to the publisher's memory until it is destroyed.
   Counted memory = {};
 };
 using RecordPtr = std::shared_ptr<OutgoingRecord>;

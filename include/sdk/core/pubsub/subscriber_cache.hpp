@@ -25,12 +25,15 @@ class SubscriberCache {
   SubscriberCache(Selectors& selectors, std::size_t max_bytes)
       : selectors_(selectors), max_bytes_(max_bytes) {}
 
-  // Returns all who had subscribed at `published_ns`, or null if ask() must look some of them up.
-  // With `is_patient`, a provisional answer counts as none.
+  // Returns all who had subscribed at `published_ns`, or null if an answer is missing. Plans the
+  // lookups of missing and ageing values for ask(). With `is_patient`, a provisional answer counts
+  // as none.
   AudiencePtr find(Texts texts, std::uint64_t published_ns, bool is_patient = false);
-  // For how many values find() would plan a lookup.
+  // Returns for how many values find() would plan a lookup. Without leases, a record counts as at
+  // least 64 values.
   std::size_t count_unknown(Texts texts, std::uint64_t published_ns);
-  // Ignores the leases. Returns nullopt if it knows no subscriber, but cannot rule them out.
+  // Like find(), but ignores the leases and plans nothing. Returns nullopt if it knows no
+  // subscriber, but cannot rule them out.
   std::optional<Audience> find_expired(Texts texts);
   // Whether each value has an answer that is not provisional, even if its lease has expired.
   bool knows_all(Texts texts);
@@ -44,7 +47,7 @@ class SubscriberCache {
   std::uint64_t next_ns() const noexcept {
     return wanted_.empty() || retry_ns_ == 0 ? kNever : retry_ns_;
   }
-  // Takes the lookups that have ended, and returns whether there were any.
+  // Stores the results of the lookups that have ended, and returns whether there were any.
   bool take_answers(std::uint64_t now_ns);
   // Why the latest lookup has failed.
   const std::optional<Error>& error() const noexcept { return error_; }
@@ -61,6 +64,7 @@ class SubscriberCache {
 
  private:
   struct Lease {
+    // The lease counts from the start of the lookup.
     std::uint64_t asked_ns = 0;
     std::uint64_t length_ns = 0;
     // The lease is void once Selectors::recalls() differs from this value.
@@ -73,6 +77,7 @@ class SubscriberCache {
     // A router has stalled, and earlier answers do not tell which subscribers it has.
     bool is_provisional = false;
   };
+  // An open search of Selectors, for the values in `texts`.
   struct Lookup {
     Selectors::OperationId job = 0;
     Lease lease;
@@ -80,19 +85,27 @@ class SubscriberCache {
     std::string record_key;  // is empty unless the texts are those of one record
   };
 
+  // Visits the cache keys that a record needs; see `has_leases_`. Skips the selectors that
+  // `fields_` rules out.
   template <class Visit>
   void for_each_key(Texts texts, const Visit& visit) const;
+  // Returns the key's entry or null, and marks the entry as recently used.
   Entry* find_entry(const std::string& key);
+  // Like find_entry(), but creates a missing entry.
   Entry& entry_of(const std::string& key);
   // Returns whether the entry is valid for a record of that time, within `percent` of its lease.
   bool covers(const Entry* entry, std::uint64_t published_ns,
               unsigned percent = 100) const noexcept;
   // Returns the key's valid audience or null, and plans a lookup if the entry needs renewal.
   const AudiencePtr* use(const std::string& key, std::uint64_t published_ns, bool is_patient);
+  // Stores an answer that has a lease: updates `fields_` and the entry of each value.
   void take_leased(const Lookup& lookup, const Selectors::Found& found);
+  // Stores an answer unless the entry has a newer one, and keeps the known subscribers of silent
+  // routers. With `is_stalled`, the entry may become provisional, which pauses lookups.
   void update(const std::string& key, AudiencePtr audience, const Lease& lease, bool is_stalled);
 
   Selectors& selectors_;
+  // trim() acts when `recent_` exceeds half of this size.
   std::size_t max_bytes_;
   // With leases, a key is a selector, and the empty key stands for `fields_`. Without them, a key
   // consists of all selectors of a record, each followed by a line feed.
@@ -104,10 +117,13 @@ class SubscriberCache {
   std::size_t older_bytes_ = 0;
   // A filter of the field names to which anyone subscribes.
   SmallFilter fields_;
+  // The entry of the empty key, which holds the lease of `fields_`.
   Entry fields_entry_;
+  // The keys whose lookup is planned but has not started.
   Fifo<std::string, 1024> wanted_;
   std::vector<Lookup> lookups_;
   std::optional<Error> error_;
+  // When the current series of lookups began. silence_ns() counts from here at the earliest.
   std::uint64_t asking_since_ns_ = 0;
   std::uint64_t progress_ns_ = 0;
   // When the latest lookup ended.
