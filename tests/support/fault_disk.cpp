@@ -101,6 +101,26 @@ DiskNames::DiskNames() {
   safe_ = now_;
 }
 
+DiskNames DiskNames::clone() const {
+  DiskNames copy = *this;
+  std::map<const DiskFile*, std::shared_ptr<DiskFile>> files;
+  const auto clone_files = [&files](auto& names) {
+    for (auto& [path, name] : names) {
+      if (!name.file) continue;
+      auto& file = files[name.file.get()];
+      if (!file) file = std::make_shared<DiskFile>(*name.file);
+      name.file = file;
+    }
+  };
+  clone_files(copy.now_);
+  clone_files(copy.safe_);
+  for (auto& [directory, steps] : copy.unsynced_) {
+    for (Step& step : steps)
+      clone_files(step.set);
+  }
+  return copy;
+}
+
 const DiskName* DiskNames::find(const std::string& path) const {
   const auto found = now_.find(path);
   return found == now_.end() ? nullptr : &found->second;

@@ -68,6 +68,8 @@ struct DiskName {
 class DiskNames {
  public:
   DiskNames();
+  // Returns an independent disk with the same safe and unsynced contents, and the same hard links.
+  DiskNames clone() const;
 
   const std::map<std::string, DiskName>& now() const noexcept { return now_; }
   const DiskName* find(const std::string& path) const;

@@ -294,7 +294,7 @@ void FaultFs::call_read_hook(const std::string& path) {
 
 Result<FaultFs::Gate> FaultFs::enter(std::string_view name, const std::string& path, bool changes) {
   if (crashed_) return broken(ErrorCode::kUnavailable, name, path, "power lost");
-  const bool chosen = crash_when_ && crash_when_(name, path);
+  const bool chosen = crash_when_ && crash_when_(name, path, names_);
   if (++operations_ >= crash_at_ || chosen) {
     crashed_ = true;
     return Gate::kCrashing;

@@ -29,15 +29,20 @@ class FaultFs final : public store::Fs {
   // Called before each operation with its number, name ("write") and path. No lock is held.
   using Hook = std::function<void(std::uint64_t number, std::string_view name, const std::string&)>;
 
+  FaultFs() = default;
+  // Starts with a copy of this disk.
+  explicit FaultFs(const DiskNames& disk) : names_(disk.clone()) {}
+
   // --- faults -----------------------------------------------------------------------------------
   // The n-th operation from now (1: the next) fails with kUnavailable "power lost", and so does
   // everything after it, reads too, until restart(). Of that operation itself a part may survive.
   void crash_at(std::uint64_t n);
   void crash_now() { crash_at(0); }
   // Loses power at the first operation for which `chosen` is true. It gets the name of the
-  // operation ("writing", "syncing", "renaming" and so on) and the path. It is called under the
-  // lock, so it must not call this object.
-  using Chooser = std::function<bool(std::string_view name, const std::string& path)>;
+  // operation ("writing", "syncing", "renaming" and so on), the path, and the disk as it is before
+  // the operation. It is called under the lock, so it must not call this object.
+  using Chooser =
+      std::function<bool(std::string_view name, const std::string& path, const DiskNames& disk)>;
   void crash_when(Chooser chosen);
   bool crashed() const;
   std::uint64_t operations() const;

@@ -34,10 +34,19 @@ store::IndexOptions options(const std::string& directory, store::Fsync fsync) {
 
 }  // namespace
 
-StoreHistory::StoreHistory(FaultFs& fs, store::Fsync fsync, std::uint64_t seed)
+StoreHistory::StoreHistory(FaultFs& fs, store::Fsync fsync, std::uint64_t seed,
+                           const Progress& progress)
     : fs_(fs),
       fsync_(fsync),
-      model_({.seed = seed, .keys = 40, .largest_batch = 12, .largest_record = 60}) {}
+      seed_(seed),
+      model_({.seed = seed, .keys = 40, .largest_batch = 12, .largest_record = 60}),
+      progress_(progress) {}
+
+void StoreHistory::begin_step(std::string_view name) {
+  const std::lock_guard lock(mutex_);
+  ++progress_.steps;
+  progress_.step = name;
+}
 
 bool StoreHistory::run() {
   using Step = bool (StoreHistory::*)();
@@ -62,16 +71,19 @@ bool StoreHistory::run() {
       {"log", &StoreHistory::log},
   };
   for (const auto& [name, step] : steps) {
-    step_ = name;
+    begin_step(name);
     if (!(this->*step)()) return false;
   }
-  step_ = "close";
+  begin_step("close");
   close();
   return !fs_.crashed();
 }
 
 bool StoreHistory::open() {
-  auto opened = store::Index::open(fs_, options(kStore, fsync_));
+  store::IndexOptions wanted = options(kStore, fsync_);
+  // A new store would draw a random key, which decides how the data is spread over the files.
+  if (progress_.steps == 1) std::memcpy(wanted.key.emplace().bytes.data(), &seed_, sizeof seed_);
+  auto opened = store::Index::open(fs_, std::move(wanted));
   if (!opened) {
     error_ = opened.error().message();
     return false;
@@ -82,12 +94,12 @@ bool StoreHistory::open() {
 
 bool StoreHistory::log() {
   for (unsigned i = 0; i < kBatchesPerStep; ++i) {
-    if (!index_->write(model_.batch(written_ + 1))) return false;
-    ++written_;
-    if (fsync_ == store::Fsync::kEach) safe_ = written_;
+    if (!index_->write(model_.batch(progress_.written + 1))) return false;
+    set(&Progress::written, progress_.written + 1);
+    if (fsync_ == store::Fsync::kEach) set(&Progress::safe, progress_.written);
   }
   if (!index_->sync()) return false;
-  safe_ = written_;
+  set(&Progress::safe, progress_.written);
   return true;
 }
 
@@ -132,14 +144,14 @@ bool StoreHistory::build_image() {
   }
   if (!fs_.make_dir(kBaseDirectory) || !fs_.sync_dir("/data")) return false;
   store::Pace pace;
-  image_built_ = builder.finish(fs_, kImage, pace).has_value();
-  return image_built_;
+  set(&Progress::image_built, builder.finish(fs_, kImage, pace).has_value());
+  return progress_.image_built;
 }
 
 bool StoreHistory::back_up() {
-  in_backup_ = written_;
-  backed_up_ = index_->maintenance().backup(kBackup, {}).has_value();
-  return backed_up_;
+  set(&Progress::in_backup, progress_.written);
+  set(&Progress::backed_up, index_->maintenance().backup(kBackup, {}).has_value());
+  return progress_.backed_up;
 }
 
 bool StoreHistory::migrate_keys() {
@@ -152,9 +164,16 @@ bool StoreHistory::migrate_lanes() {
   return index_->maintenance().migrate({.lanes = 2}, {}).has_value() && settle();
 }
 
+bool StoreHistory::finish_migration() {
+  if (!open()) return false;
+  while (!fs_.crashed() && index_->metrics().migrating)
+    std::this_thread::sleep_for(std::chrono::microseconds(200));
+  return !fs_.crashed();
+}
+
 bool StoreHistory::restore() {
-  restored_ = store::restore_backup(fs_, kBackup, kRestored, {}).has_value();
-  return restored_;
+  set(&Progress::restored, store::restore_backup(fs_, kBackup, kRestored, {}).has_value());
+  return progress_.restored;
 }
 
 bool StoreHistory::close_and_reopen() {
@@ -188,8 +207,11 @@ std::string StoreHistory::check() {
   index_.reset();
   if (std::string wrong = check_read_only(); !wrong.empty()) return "read-only: " + wrong;
   if (std::string wrong = check_store(); !wrong.empty()) return wrong;
-  if (std::string wrong = check_copy(kBackup, backed_up_, in_backup_); !wrong.empty()) return wrong;
-  if (std::string wrong = check_copy(kRestored, restored_, in_backup_); !wrong.empty())
+  if (std::string wrong = check_copy(kBackup, progress_.backed_up, progress_.in_backup);
+      !wrong.empty())
+    return wrong;
+  if (std::string wrong = check_copy(kRestored, progress_.restored, progress_.in_backup);
+      !wrong.empty())
     return wrong;
   return check_image();
 }
@@ -225,10 +247,10 @@ std::map<std::string, std::vector<std::uint8_t>> StoreHistory::all_contents() co
 std::expected<std::uint64_t, std::string> StoreHistory::check_served() {
   const auto progress = StoreModel::progress_of(*index_);
   if (!progress) return std::unexpected(progress.error().message());
-  if (*progress < safe_)
-    return std::unexpected(
-        fmt::format("acknowledged batch {} is lost; the last one found is {}", safe_, *progress));
-  if (*progress > written_ + 1)
+  if (*progress < progress_.safe)
+    return std::unexpected(fmt::format("acknowledged batch {} is lost; the last one found is {}",
+                                       progress_.safe, *progress));
+  if (*progress > progress_.written + 1)
     return std::unexpected(fmt::format("batch {} was never written", *progress));
   StoreModel then = model_;
   then.apply_history(*progress);
@@ -275,7 +297,7 @@ std::string StoreHistory::check_copy(const std::string& directory, bool promised
 std::string StoreHistory::check_image() {
   const auto there = fs_.exists(kImage);
   if (!there) return there.error().message();
-  if (!*there) return image_built_ ? "the base segment is gone" : "";
+  if (!*there) return progress_.image_built ? "the base segment is gone" : "";
   const auto image = store::MappedImage::open(fs_, kImage);
   if (!image) return image.error().message();
   const Status good = image->verify([](std::uint64_t, std::uint64_t) { return true; });

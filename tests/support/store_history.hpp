@@ -1,13 +1,15 @@
 // A short history in which every part of the store that writes files does so once or twice, on a
 // disk that may fail at any moment. The steps are: log, seal, compaction, manifest, route image,
-// backup, restore, migration, closing and opening. Between the steps it waits for background work,
-// so that two runs do the same operations. After a crash, check() tells what is wrong. One thread.
+// backup, restore, migration, closing and opening. The seed determines the data, but the order and
+// number of the operations can depend on the store's background threads. After a crash, check()
+// tells what is wrong. One thread, except for progress().
 #pragma once
 
 #include <cstdint>
 #include <expected>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -20,12 +22,27 @@ namespace sluice::test {
 
 class StoreHistory {
  public:
-  StoreHistory(FaultFs& fs, store::Fsync fsync, std::uint64_t seed);
+  // How far the history has come, and what the store has promised until then.
+  struct Progress {
+    unsigned steps = 0;         // The number of steps that have begun.
+    std::string_view step;      // The name of the last of them.
+    std::uint64_t written = 0;  // The number of acknowledged batches.
+    std::uint64_t safe = 0;     // This many of them must survive a crash.
+    bool backed_up = false;     // A backup with at least `in_backup` batches was promised.
+    std::uint64_t in_backup = 0;
+    bool restored = false;
+    bool image_built = false;
+  };
 
-  // Returns false if the disk failed; step() is then the step that was running.
+  // `progress` is that of the history which has written the disk, and is empty for a new disk.
+  StoreHistory(FaultFs& fs, store::Fsync fsync, std::uint64_t seed, const Progress& progress);
+
+  // Returns false if the disk failed; progress() then has the step that was running.
   bool run();
-  std::string_view step() const noexcept { return step_; }
-  std::uint64_t acknowledged() const noexcept { return written_; }
+  Progress progress() const {
+    const std::lock_guard lock(mutex_);
+    return progress_;
+  }
   // Closes the store.
   void close() { index_.reset(); }
 
@@ -37,8 +54,17 @@ class StoreHistory {
   std::string check();
   // Only opens the store, as check() does first. Returns false if the disk failed.
   bool reopen() { return open(); }
+  // Also waits for the end of an interrupted migration, which the store resumes in the background.
+  bool finish_migration();
 
  private:
+  template <class T>
+  void set(T Progress::* field, T value) {
+    const std::lock_guard lock(mutex_);
+    progress_.*field = value;
+  }
+  void begin_step(std::string_view name);
+
   bool open();
   bool log();
   bool seal();
@@ -61,16 +87,12 @@ class StoreHistory {
 
   FaultFs& fs_;
   const store::Fsync fsync_;
+  const std::uint64_t seed_;
   const StoreModel model_;
-  std::unique_ptr<store::Index> index_;
-  std::string_view step_;
-  std::uint64_t written_ = 0;  // acknowledged
-  std::uint64_t safe_ = 0;     // acknowledged, and promised to survive
-  bool backed_up_ = false;     // whether a backup was promised, with at least in_backup_ batches
-  std::uint64_t in_backup_ = 0;
-  bool restored_ = false;
-  bool image_built_ = false;
+  mutable std::mutex mutex_;  // Protects the changes of `progress_` against other threads' reads.
+  Progress progress_;
   std::string error_;
+  std::unique_ptr<store::Index> index_;  // Its threads must end before the rest is destroyed.
 };
 
 }  // namespace sluice::test

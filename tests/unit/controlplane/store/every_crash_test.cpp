@@ -1,8 +1,12 @@
 // Loses power at every write, fsync, rename and other operation of a history that uses the whole
-// store (store_history.hpp), and at every operation of the recovery after it. A run without a crash
-// records the operations. Each of them is then the last one of its own run, so none is left out.
+// store (store_history.hpp), and at every operation of the recovery after it.
+//
+// A run without a crash records the operations, and copies the disk before each one. For each
+// operation, a further run then loses power at the same position. The store's threads race, so that
+// run may be at another operation. The copy is then checked as well, so none is left out.
+//
 // Sanitizers make this slow, so with them only one operation in some tens is tried, a different one
-// each time. SLUICE_STORE_SEED repeats a run; SLUICE_STORE_EVERY tries fewer operations.
+// each time. SLUICE_STORE_SEED repeats the data; SLUICE_STORE_EVERY tries fewer operations.
 #include <gtest/gtest.h>
 
 #include <fmt/format.h>
@@ -15,6 +19,7 @@
 #include <random>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "tests/support/store_history.hpp"
@@ -29,7 +34,6 @@ constexpr std::uint64_t kEvery = 40;
 #else
 constexpr std::uint64_t kEvery = 1;
 #endif
-constexpr int kTries = 100;  // attempts until a run reaches the operation
 // The runs are independent and mostly wait, so several run at once.
 constexpr unsigned kAtOnce = 8;
 
@@ -38,41 +42,41 @@ std::uint64_t from_environment(const char* name, std::uint64_t otherwise) {
   return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
-// The n-th operation on a file.
-struct Point {
-  std::string name;
-  std::string path;
-  unsigned n = 0;
+// The number of a step of the history, and of an operation within that step.
+using Position = std::pair<unsigned, unsigned>;
 
-  std::string text() const { return fmt::format("{} {} ({})", name, path, n); }
-  auto operator<=>(const Point&) const = default;
-};
-
-// Counts the operations on each file.
-class Counter {
+// Follows the operations of one run.
+class Tracker {
  public:
-  Point next(std::string_view name, const std::string& path) {
-    Point point{std::string(name), path, 0};
-    point.n = ++seen_[{point.name, path}];
-    return point;
+  void note(std::string_view name, const std::string& path, unsigned step) {
+    position_ = {step, step == position_.first ? position_.second + 1 : 1};
+    const std::string action = fmt::format("{} {}", name, path);
+    operation_ = fmt::format("{} ({})", action, ++seen_[action]);
   }
+  const Position& position() const noexcept { return position_; }
+  // Names the last operation by its kind, its file, and how often these have occurred together.
+  const std::string& operation() const noexcept { return operation_; }
 
  private:
-  std::map<std::pair<std::string, std::string>, unsigned> seen_;
+  Position position_;
+  std::string operation_;
+  std::map<std::string, unsigned> seen_;
 };
 
-FaultFs::Chooser recorder(std::vector<Point>& points) {
-  return [&points, counter = Counter()](std::string_view name, const std::string& path) mutable {
-    points.push_back(counter.next(name, path));
-    return false;
-  };
-}
+// The disk and the store's promises just before an operation.
+struct Point {
+  DiskNames disk;
+  StoreHistory::Progress progress;
+  Position position;
+  std::string operation;
+};
 
-FaultFs::Chooser crash_at(const Point& point) {
-  return [&point, counter = Counter()](std::string_view name, const std::string& path) mutable {
-    return counter.next(name, path) == point;
-  };
-}
+// The work during which the power is lost. It begins as if a process had been killed at `start`.
+struct Workload {
+  bool (StoreHistory::*run)() = &StoreHistory::run;
+  Fsync fsync = Fsync::kEach;
+  Point start = {};
+};
 
 class EveryCrash : public ::testing::Test {
  protected:
@@ -81,81 +85,71 @@ class EveryCrash : public ::testing::Test {
     every_ = from_environment("SLUICE_STORE_EVERY", kEvery);
   }
 
-  std::vector<Point> points(Fsync fsync) const {
-    FaultFs fs;
+  // Runs the workload without a crash, and returns a point for each of its operations.
+  std::vector<Point> points(const Workload& work) const {
     std::vector<Point> points;
-    fs.crash_when(recorder(points));
-    StoreHistory history(fs, fsync, seed_);
-    EXPECT_TRUE(history.run()) << history.step();
+    Tracker tracker;
+    FaultFs fs(work.start.disk);
+    StoreHistory history(fs, work.fsync, seed_, work.start.progress);
+    fs.crash_when([&](std::string_view name, const std::string& path, const DiskNames& disk) {
+      const StoreHistory::Progress progress = history.progress();
+      tracker.note(name, path, progress.steps);
+      points.push_back({disk.clone(), progress, tracker.position(), tracker.operation()});
+      return false;
+    });
+    EXPECT_TRUE((history.*work.run)()) << history.progress().step;
+    history.close();
+    EXPECT_EQ(points.size(), fs.operations());
     return points;
   }
 
-  // Loses power at this point of the history. Afterwards the disk is in the state that a restarted
-  // machine finds. Returns false if the point was not reached, because a background thread was
-  // late.
-  bool crash(FaultFs& fs, StoreHistory& history, const Point& point, Loss loss) const {
-    fs.crash_when(crash_at(point));
-    history.run();
-    const bool crashed = fs.crashed();
-    history.close();
-    if (crashed) fs.restart(loss, seed_);
-    return crashed;
+  // Checks what a loss of power would have left of the recorded disk.
+  void check_copy(const Workload& work, const Point& point, Loss loss) {
+    FaultFs fs(point.disk);
+    fs.restart(loss, seed_);
+    StoreHistory history(fs, work.fsync, seed_, point.progress);
+    ++copies_;
+    ASSERT_EQ(history.check(), "") << "in the copy from " << point.progress.step;
   }
 
-  void crash_and_check(const Point& point, Fsync fsync, Loss loss) {
-    for (int i = 0; i < kTries; ++i) {
-      FaultFs fs;
-      StoreHistory history(fs, fsync, seed_);
-      if (!crash(fs, history, point, loss)) continue;
-      count(history.step());
-      const std::string wrong = history.check();
-      ASSERT_EQ(wrong, "") << "during " << history.step();
-      return;
-    }
-    ++not_reached_;
+  // Runs the workload again, and loses power as soon as it has come as far as `point`, or has
+  // ended.
+  void crash_and_check(const Workload& work, const Point& point, Loss loss) {
+    Tracker tracker;
+    FaultFs fs(work.start.disk);
+    StoreHistory history(fs, work.fsync, seed_, work.start.progress);
+    fs.crash_when([&](std::string_view name, const std::string& path, const DiskNames&) {
+      tracker.note(name, path, history.progress().steps);
+      return tracker.position() >= point.position;
+    });
+    const bool has_succeeded = (history.*work.run)();
+    history.close();
+    ASSERT_TRUE(has_succeeded || fs.crashed()) << history.progress().step;
+    if (!fs.crashed() || tracker.operation() != point.operation) check_copy(work, point, loss);
+    count(point.progress.step);
+    fs.restart(loss, seed_);
+    ASSERT_EQ(history.check(), "") << "the last operation was " << tracker.operation() << " during "
+                                   << history.progress().step;
+  }
+
+  // Loses power at each operation of the workload.
+  void crash_during(const Workload& work, Loss loss) {
+    const std::vector<Point> all = points(work);
+    at_once(all.size(), [&](std::uint64_t n) {
+      if ((operations_ + n) % every_ != seed_ % every_) return;
+      SCOPED_TRACE(
+          fmt::format("seed {}, power lost at {}{}", seed_,
+                      work.start.operation.empty() ? "" : work.start.operation + ", again at ",
+                      all[n].operation));
+      crash_and_check(work, all[n], loss);
+    });
+    operations_ += all.size();
   }
 
   void everywhere(Fsync fsync, Loss loss) {
-    const std::vector<Point> all = points(fsync);
-    ASSERT_GT(all.size(), 300U);
-    at_once((all.size() - seed_ % every_ + every_ - 1) / every_, [&](std::uint64_t n) {
-      const Point& point = all[seed_ % every_ + n * every_];
-      SCOPED_TRACE(fmt::format("seed {}, power lost at {}", seed_, point.text()));
-      crash_and_check(point, fsync, loss);
-    });
-    expect_reached(all.size());
-    tell(all.size());
-  }
-
-  // Returns the operations of the opening that follows a crash at this point.
-  std::vector<Point> points_of_recovery(const Point& first) const {
-    std::vector<Point> points;
-    FaultFs fs;
-    StoreHistory history(fs, Fsync::kEach, seed_);
-    if (!crash(fs, history, first, Loss::kNone)) return points;
-    fs.crash_when(recorder(points));
-    EXPECT_TRUE(history.reopen());
-    history.close();
-    return points;
-  }
-
-  // Crashes again during the recovery and then loses everything unsynced.
-  void crash_again(const Point& first, const Point& second) {
-    for (int i = 0; i < kTries; ++i) {
-      FaultFs fs;
-      StoreHistory history(fs, Fsync::kEach, seed_);
-      if (!crash(fs, history, first, Loss::kNone)) continue;
-      fs.crash_when(crash_at(second));
-      history.reopen();
-      history.close();
-      if (!fs.crashed()) continue;
-      fs.restart(Loss::kAll, seed_);
-      count(history.step());
-      const std::string wrong = history.check();
-      ASSERT_EQ(wrong, "") << "after " << history.step();
-      return;
-    }
-    ++not_reached_;
+    crash_during({.fsync = fsync}, loss);
+    EXPECT_GT(operations_, 300U);
+    tell();
   }
 
   // Runs one(0) to one(count - 1) until one of them fails.
@@ -170,19 +164,14 @@ class EveryCrash : public ::testing::Test {
     }
   }
 
-  // The operations of a history depend a little on background threads, for example on the number of
-  // segments that a backup links. So a few points of the recorded run may not be reached again.
-  void expect_reached(std::size_t tried) const {
-    EXPECT_LE(not_reached_.load(), tried / 50 + 1) << "seed " << seed_;
-  }
-
   void count(std::string_view step) {
     const std::lock_guard lock(mutex_);
     ++by_step_[std::string(step)];
   }
 
-  void tell(std::size_t all) const {
-    fmt::print("seed {} operations {} every {}:", seed_, all, every_);
+  void tell() const {
+    fmt::print("seed {} operations {} every {} copies {}:", seed_, operations_, every_,
+               copies_.load());
     for (const auto& [step, crashes] : by_step_)
       fmt::print(" {}={}", step, crashes);
     fmt::print("\n");
@@ -190,7 +179,8 @@ class EveryCrash : public ::testing::Test {
 
   std::uint64_t seed_ = 0;
   std::uint64_t every_ = 1;
-  std::atomic<std::size_t> not_reached_ = 0;
+  std::size_t operations_ = 0;
+  std::atomic<std::size_t> copies_ = 0;  // The number of calls of check_copy().
   std::mutex mutex_;
   std::map<std::string, unsigned> by_step_;
 };
@@ -210,26 +200,17 @@ TEST_F(EveryCrash, WithoutFsyncPerBatch) {
 
 TEST_F(EveryCrash, AgainDuringTheRecovery) {
   constexpr std::size_t kFirst = 12;  // crashes, spread over the history
-  const std::vector<Point> all = points(Fsync::kEach);
+  const std::vector<Point> all = points({});
   ASSERT_GT(all.size(), 300U);
-  std::uint64_t recoveries = 0;
-  std::vector<std::pair<Point, Point>> tried;
   for (std::size_t i = 0; i < kFirst; ++i) {
     const Point& first = all[(i * all.size() + seed_ % all.size()) / kFirst];
-    const std::vector<Point> second = points_of_recovery(first);
-    for (const Point& again : second) {
-      if (recoveries++ % every_ == seed_ % every_) tried.emplace_back(first, again);
-    }
+    crash_during({.run = &StoreHistory::reopen, .start = first}, Loss::kAll);
+    // Closing the store at once stops a resumed migration at an arbitrary operation.
+    if (first.progress.step.starts_with("migrate"))
+      crash_during({.run = &StoreHistory::finish_migration, .start = first}, Loss::kAll);
   }
-  at_once(tried.size(), [&](std::uint64_t n) {
-    const auto& [first, again] = tried[n];
-    SCOPED_TRACE(
-        fmt::format("seed {}, power lost at {}, again at {}", seed_, first.text(), again.text()));
-    crash_again(first, again);
-  });
-  EXPECT_GT(recoveries, 10 * kFirst);
-  expect_reached(tried.size());
-  tell(recoveries);
+  EXPECT_GT(operations_, 10 * kFirst);
+  tell();
 }
 
 }  // namespace

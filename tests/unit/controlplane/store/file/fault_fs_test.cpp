@@ -50,6 +50,26 @@ TEST_F(FaultFsTest, UnsyncedBytesAreLostSyncedOnesAreNot) {
   EXPECT_FALSE(file->append(Data{1})) << "a file of before the crash";
 }
 
+TEST_F(FaultFsTest, ACopyOfTheDiskKeepsLinksAndIgnoresLaterSyncs) {
+  auto file = create_safe("/d/a", {1});
+  ASSERT_TRUE(file->append(Data{2}));
+  ASSERT_TRUE(fs_.link("/d/a", "/d/b"));
+  DiskNames before_sync;
+  fs_.crash_when([&](std::string_view, const std::string&, const DiskNames& disk) {
+    before_sync = disk.clone();
+    return false;
+  });
+  ASSERT_TRUE(file->sync());
+
+  FaultFs copy(before_sync);
+  EXPECT_EQ(copy.contents("/d/b"), (Data{1, 2}));
+  ASSERT_TRUE(copy.sync_dir("/d"));
+  copy.restart(Loss::kAll, 1);
+  copy.flip_bit("/d/a", 0, 1);
+  EXPECT_EQ(copy.contents("/d/b"), Data{3});
+  EXPECT_EQ(fs_.contents("/d/b"), (Data{1, 2}));
+}
+
 TEST_F(FaultFsTest, NamesNeedTheirDirectorySynced) {
   auto file = create("/d/a");
   ASSERT_TRUE(file->append(Data{1}));
