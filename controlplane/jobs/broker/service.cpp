@@ -32,7 +32,7 @@ std::string stored_claims(agent::PassClaims claims) {
   return agent::write_claims(claims);
 }
 
-const char* denial_of(const agentlib::Caller* caller) {
+const char* denial_of(const agentlib::PeerIdentity* caller) {
   if (caller == nullptr)
     return "jobs need an encrypted call; use a pass instead of a token, and no payload-keys";
   if (caller->claims().users) return "signed-in users cannot use jobs";

@@ -107,20 +107,21 @@ bool Dispatcher::is_from_worker(std::uint64_t token, const agentlib::Message& re
   const agentlib::CallProgress progress = progress_of(token);
   if (progress.stage == Stage::kSearching || !progress.replica) return false;
   const agentlib::Engine& engine = attempts_.at(token).submitter.agent->driver().engine();
-  const agentlib::Caller* worker = engine.receiver_status(*progress.replica).identity;
+  const agentlib::PeerIdentity* worker = engine.receiver_status(*progress.replica).identity;
   if (worker == nullptr) return request.sender() == *progress.replica;
   return request.caller && request.caller->tenant == worker->tenant &&
          request.caller->claims().service == worker->claims().service;
 }
 
 void Dispatcher::cancel(std::uint64_t token) {
+  // Engine::cancel() calls the attempt's observer, so the node handle must keep the attempt alive.
   const auto entry = attempts_.extract(token);
   if (entry.empty()) return;
   Submitter& submitter = entry.mapped().submitter;
   submitter.used_ns = port_.now_ns();
-  submitter.pending.erase(token);
   if (submitter.tokens.erase(entry.mapped().call) != 0)
     submitter.agent->driver().engine().cancel(entry.mapped().call, port_.now_ns());
+  submitter.pending.erase(token);  // This comes last, because the observer may insert the token.
 }
 
 void Dispatcher::take_pass(const std::string& claims, const agent::Pass& pass) {

@@ -201,7 +201,7 @@ int sluice_test_set_caller(sluice_message* message, const char* name, uint32_t t
     claims.tenant = static_cast<std::uint16_t>(tenant);
     claims.service = whole.substr(0, whole.rfind('/'));
     Message& request = message_of(message);
-    request.caller = std::make_shared<const Caller>(
+    request.caller = std::make_shared<const PeerIdentity>(
         name, user == nullptr ? "" : user,
         std::make_shared<const agent::PassClaims>(std::move(claims)), false, 0);
     store(request.from, id_of_name(name));

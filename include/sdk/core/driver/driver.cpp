@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <span>
 #include <tuple>
+#include <utility>
 
 #include "sluice/wire/terms.hpp"
 
@@ -11,6 +12,30 @@ namespace {
 
 // For so long a new content rule or rate can miss some messages of a busy agent.
 constexpr std::uint64_t kTermsNs = 100 * kNsPerMs;
+
+// Returns a datagram that consists only of an envelope.
+Datagram bare_envelope(Engine& engine, const Id& to, MessageType type, std::uint64_t now_ns) {
+  Datagram out;
+  out.head = engine.transport().head_for(to, FrameKind::kProbe, now_ns);
+  out.head_bytes = kEnvelopeBytes;
+  out.head.envelope.type = std::to_underlying(type);
+  out.head.envelope.payload_length.set(0);
+  return out;
+}
+
+// The request also asks for the router's terms. The reply repeats the time in the routing key.
+Datagram echo_request(Engine& engine, const Id& router, std::uint64_t now_ns) {
+  Datagram out = bare_envelope(engine, router, MessageType::kEcho, now_ns);
+  out.head.envelope.flags = message_flag::kNotify;
+  out.head.envelope.routing_key.set(now_ns);
+  return out;
+}
+
+Datagram load_report(Engine& engine, std::uint8_t busy, std::uint64_t now_ns) {
+  Datagram out = bare_envelope(engine, engine.options().self, MessageType::kLoad, now_ns);
+  out.head.envelope.message_type.set(busy);
+  return out;
+}
 
 // Either the other agent or a router answers such a datagram.
 bool wants_answer(const Datagram& datagram) noexcept {
@@ -378,7 +403,7 @@ void Driver::measure_load(std::uint64_t now_ns) {
 void Driver::report_load(bool is_renewal, std::uint64_t now_ns) {
   const auto busy = load_.next(is_renewal, now_ns);
   if (!busy || !session_.is_registered()) return;
-  const Datagram out = engine_.transport().writer().load_report(*busy, now_ns);
+  const Datagram out = load_report(engine_, *busy, now_ns);
   std::ignore = network_.send(router_, std::span(&out, 1));
 }
 
@@ -428,7 +453,7 @@ void Driver::forget_terms() {
 
 void Driver::send_echo(std::size_t router, std::uint64_t now_ns) {
   if (routers_[router].id == Id{}) return;  // an agent that does not register may never learn it
-  const Datagram out = engine_.transport().writer().echo(routers_[router].id, now_ns);
+  const Datagram out = echo_request(engine_, routers_[router].id, now_ns);
   std::ignore = network_.send(router, std::span(&out, 1));
 }
 

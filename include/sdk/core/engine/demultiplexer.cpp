@@ -53,6 +53,17 @@ void Demultiplexer::take_frames(Received in, std::uint64_t now_ns) {
   }
 }
 
+FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope,
+                                         const Frame& frame) const noexcept {
+  const FrameKind kind = frame.kind();
+  // A list may be the first frame of a replica that works on an offer to all.
+  const bool is_stray_list = kind == FrameKind::kAtWork && caller_.offers().open().size() == 0;
+  // A refusal would fail an offer to a capability, which another replica may still accept.
+  const bool is_offer_by_name = kind == FrameKind::kOffer && names_receiver(envelope);
+  return {.adds_peer = kind != FrameKind::kAck && !is_stray_list,
+          .reports_clock = frame.packet.get() != 0 || is_offer_by_name};
+}
+
 // This function and the next are inlined, because they run for every frame.
 [[gnu::always_inline]] inline Peer* Demultiplexer::identify_sender(const Received& in,
                                                                    const Frame& frame,
@@ -65,9 +76,7 @@ void Demultiplexer::take_frames(Received in, std::uint64_t now_ns) {
   }
   Peer* peer = transport_.peers().find(in.envelope.source);
   if (peer == nullptr || peer->incarnation() != frame.incarnation.get()) {
-    // A list may be the first frame of a replica that works on an offer to all.
-    const bool expects_list = caller_.offers().open().size() != 0;
-    peer = transport_.admit_sender(in.envelope, frame, expects_list, now_ns);
+    peer = transport_.admit_sender(in.envelope, frame, rules_for(in.envelope, frame), now_ns);
     if (peer == nullptr) return nullptr;
     if (peer->set_incarnation(frame.incarnation.get()))
       lifecycle_.take_restart(*peer, frame, now_ns);

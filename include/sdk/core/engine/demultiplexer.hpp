@@ -30,6 +30,9 @@ class Demultiplexer {
 
  private:
   void take_frame(const Received& in, std::uint64_t now_ns);
+  // Returns whether this frame from an unknown process may add a peer, and whether its sender is
+  // told of a wrong clock.
+  FirstFrameRules rules_for(const Envelope& envelope, const Frame& frame) const noexcept;
   // Returns the peer that has sent the frame, or null if the frame needs no further handling.
   Peer* identify_sender(const Received& in, const Frame& frame, std::uint64_t now_ns);
   void take_acknowledgement(Peer& peer, const Received& in, const Frame& frame,

@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "sdk/core/engine/multiplexer.hpp"
+
 namespace sluice::agentlib {
 
 Engine::Engine(EngineOptions options) : inputs_{.options = options} {}
@@ -24,20 +26,10 @@ bool Engine::expands(const Id& agent) const noexcept {
 }
 
 bool Engine::finish(std::uint64_t now_ns) {
-  if (finish_ns_ == kNever) {
-    finish_ns_ = now_ns;
-    drain(now_ns, now_ns);
-    server_.shutdown().end_drain();
-  }
-  const bool lingers =
-      now_ns < finish_ns_ + 500 * kNsPerMs + 2 * inputs_.router.cluster_round_trip_ns;
-  const bool is_late = !lingers && now_ns >= drain_deadline_ns();
-  caller_.calls().cancel_for_shutdown(is_late, now_ns);
+  const bool may_wait = server_.shutdown().finish(now_ns);
+  caller_.calls().cancel_for_shutdown(!may_wait, now_ns);
   transport_.flush_acknowledgements();
-  const auto is_active = [&](const Peer& peer) {
-    return Shutdown::has_traffic(peer, now_ns) || (lingers && !peer.sender().idle());
-  };
-  return !is_late && (caller_.calls().size() != 0 || transport_.peers().any_of(is_active));
+  return may_wait && (caller_.calls().size() != 0 || server_.shutdown().has_traffic(now_ns));
 }
 
 // ---- Events.
@@ -78,31 +70,8 @@ void Engine::take_judged(const Received& in, std::uint64_t now_ns) {
   demultiplexer_.take_frames(in, now_ns);
 }
 
-// Refusals, invitations and offers go first. Then the peers take turns.
 bool Engine::output(Datagram& out, std::uint64_t now_ns) {
-  transport_.size_limit().advance(now_ns);
-  if (!transport_.refusals().empty()) {
-    transport_.writer().write_refusal(transport_.refusals().pop(), out, now_ns);
-    server_.gatekeeper().complete_refusal(out.head.frame);
-    return true;
-  }
-  while (server_.admission().is_due())
-    if (server_.gatekeeper().write_invitation(out, now_ns)) return true;
-  if (caller_.offers().is_due(now_ns) && caller_.calls().write_offer(out, now_ns)) return true;
-  while (Peer* peer = transport_.peers().current()) {
-    // A list acknowledges the latest packets, so older ones must be acknowledged before it.
-    if (RequesterWatch::is_list_due(*peer) && !peer->acks().has_overflow()) {
-      server_.watch().write_list(*peer, out, now_ns);
-    } else if (!transport_.writer().write_next(*peer, out, now_ns)) {
-      transport_.peers().end_turn(ServerSide::next_ns(*peer));
-      continue;
-    } else if (out.head.frame.kind() != FrameKind::kPiece) {
-      server_.gatekeeper().complete_control_frame(*peer, out.head, now_ns);
-    }
-    transport_.peers().count_datagram(out);
-    return true;
-  }
-  return false;
+  return write_next_datagram(transport_, caller_, server_, out, now_ns);
 }
 
 std::uint64_t Engine::next_ns() const noexcept {

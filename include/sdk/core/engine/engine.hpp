@@ -14,6 +14,7 @@
 
 #include "sdk/core/engine/demultiplexer.hpp"
 #include "sdk/core/engine/nested_calls.hpp"
+#include "sdk/core/engine/transport_control.hpp"
 
 namespace sluice::agentlib {
 
@@ -24,8 +25,6 @@ struct EngineStatus : ProtocolCounts {
 
 class Engine {
  public:
-  static constexpr std::uint64_t kForgetNs = limits::kForgetNs;
-
   explicit Engine(EngineOptions options);
   ~Engine();
 
@@ -55,7 +54,7 @@ class Engine {
     return caller_.calls().write(call, part, flags, now_ns);
   }
   bool takes_part(std::uint64_t call) const noexcept { return caller_.calls().is_writable(call); }
-  bool expands_parts(std::uint64_t call) const noexcept {
+  bool may_compress_chunks(std::uint64_t call) const noexcept {
     return caller_.calls().may_compress_chunks(call);
   }
   // Returns whether the agent is known to accept compressed payloads.
@@ -91,7 +90,7 @@ class Engine {
     server_.handlers().give_up(request, why);
   }
   std::size_t waiting() const noexcept { return server_.handlers().waiting(); }
-  std::uint8_t busy(std::uint64_t now_ns) noexcept { return server_.handlers().load(now_ns); }
+  std::uint8_t busy(std::uint64_t now_ns) noexcept { return server_.handlers().busy(now_ns); }
   void visit_new_messages(const Admission::Visitor& visit) {
     server_.handlers().visit_new_messages(visit);
   }
@@ -108,7 +107,7 @@ class Engine {
   ReadOutcome read(std::uint64_t request, MessagePtr& part, bool notifies) {
     return server_.streams().read(request, part, notifies);
   }
-  bool has_part(std::uint64_t request) const noexcept {
+  bool is_readable(std::uint64_t request) const noexcept {
     return server_.streams().is_readable(request);
   }
   bool join(MessagePtr& first) { return server_.streams().join(first); }
@@ -158,7 +157,15 @@ class Engine {
   bool needs_terms() noexcept { return transport_.writer().take_terms_request(); }
   void probe(const Id& agent, std::uint64_t now_ns) { transport_.probe(agent, now_ns); }
   // The driver and the encryption layer build and refuse frames through this.
-  PeerTransport& transport() noexcept { return transport_; }
+  TransportControl transport() noexcept { return TransportControl(transport_); }
+  // Returns whether the agent has slowed down because a router's rate limit dropped its datagrams.
+  bool is_rate_limited() const noexcept { return transport_.is_rate_limited(); }
+  // Returns whether the router's terms allow batches, which hide their messages from rules and rate
+  // limits. It also makes needs_terms() true, so that the driver renews the terms.
+  bool may_batch(std::uint64_t now_ns) noexcept {
+    transport_.writer().request_terms();
+    return now_ns < inputs_.router.shares_until_ns;
+  }
 
   // Encryption. Like input(), for frames that the encryption layer has decrypted or let pass.
   void take_judged(const Received& in, std::uint64_t now_ns);
@@ -205,7 +212,6 @@ class Engine {
                      events_, transport_, access_, nested_calls_};
   PeerLifecycle lifecycle_{transport_, caller_, server_};
   Demultiplexer demultiplexer_{inputs_, memory_, tally_, transport_, caller_, server_, lifecycle_};
-  std::uint64_t finish_ns_ = kNever;  // the time of the first call of finish()
 };
 
 }  // namespace sluice::agentlib

@@ -10,7 +10,7 @@ ReplyOutcome Core::write(std::uint64_t call, Bytes bytes, std::uint32_t flags) {
   bool compresses = may_compress(bytes);
   if (compresses) {
     const std::lock_guard guard(mutex_);
-    compresses = engine_.expands_parts(call);
+    compresses = engine_.may_compress_chunks(call);
   }
   auto compressed = compresses ? compress(bytes) : std::nullopt;
   Payload part = compressed ? std::move(*compressed) : Payload::copy(bytes);

@@ -10,8 +10,10 @@ namespace sluice::agentlib {
 namespace {
 
 // A subscriber's next process may have other subscriptions, so records do not wait for it.
-constexpr RetryPolicy kRecordRetries{.shutdown_error =
-                                         "not delivered: the subscriber is shutting down"};
+constexpr RetryPolicy kRecordRetries{
+    .fails_at_shutdown = true,
+    .shutdown_reason = SLUICE_BUSY,
+    .shutdown_text = "not delivered: the subscriber is shutting down"};
 
 BatchedRecord batched(const Delivery& delivery) noexcept {
   return {delivery.record->payload.bytes(), delivery.record->trace};
@@ -56,14 +58,11 @@ std::size_t Feed::batchable(std::size_t limit) const noexcept {
 
 bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) {
   if (queue_.empty()) return false;
-  if (engine.transport().throttle().is_on()) max_calls_ = kMinCalls;
+  if (engine.is_rate_limited()) max_calls_ = kMinCalls;
   const ReceiverQueue receiver = engine.receiver_status(subscriber_).queue;
   const std::size_t room = window(receiver);
   if (room == 0) return false;
-  const bool wants_batch = queue_.size() > 1 && receiver.keeps_order();
-  // A batch hides its records from rules and rate limits, so the router's terms must allow it.
-  if (wants_batch) engine.transport().writer().request_terms();
-  const bool may_batch = wants_batch && now_ns < engine.router().shares_until_ns;
+  const bool may_batch = queue_.size() > 1 && receiver.keeps_order() && engine.may_batch(now_ns);
   const std::size_t count = may_batch ? std::max<std::size_t>(batchable(room), 1) : 1;
   Sent& sent = sent_.emplace_back();
   sent.time_ns = now_ns;

@@ -42,12 +42,12 @@ struct Channel {
   static constexpr std::uint64_t kMostCount = 1 << 26;
 
   noise::Keys keys;
-  std::shared_ptr<const Caller> caller;  // The authenticated identity of the peer.
-  std::uint32_t number = 0;              // Identifies the channel in incoming datagrams.
-  std::uint32_t peer_number = 0;         // Identifies the channel in outgoing datagrams.
-  std::uint64_t incarnation = 0;         // Identifies this run of the peer's program.
-  std::uint32_t features = 0;            // The peer's agent_feature bits.
-  std::uint32_t edition = 0;             // VoucherKeeper::edition() at the time of the handshake.
+  std::shared_ptr<const PeerIdentity> caller;  // The authenticated identity of the peer.
+  std::uint32_t number = 0;                    // Identifies the channel in incoming datagrams.
+  std::uint32_t peer_number = 0;               // Identifies the channel in outgoing datagrams.
+  std::uint64_t incarnation = 0;               // Identifies this run of the peer's program.
+  std::uint32_t features = 0;                  // The peer's agent_feature bits.
+  std::uint32_t edition = 0;  // VoucherKeeper::edition() at the time of the handshake.
   std::uint64_t made_ns = 0;
   std::uint64_t renew_ns = 0;  // From this time on, sending also starts a new handshake.
   std::uint64_t end_ns = 0;    // When the voucher of either agent expires.

@@ -45,7 +45,7 @@ std::shared_ptr<const std::string> Channels::capability_of(std::uint64_t id_begi
   return session_.capability_of(id_begin);
 }
 
-bool Channels::may_answer(const Caller* member, std::string_view capability) const {
+bool Channels::may_answer(const PeerIdentity* member, std::string_view capability) const {
   const std::uint16_t own_tenant = session_.identity().tenant;
   const std::uint16_t tenant = member != nullptr ? member->claims().tenant : own_tenant;
   if (capability == jobs::kCapability) {
@@ -72,7 +72,7 @@ std::uint64_t Channels::time_of(std::uint64_t epoch_s) const noexcept {
 // a downgrade.
 void Channels::refresh(std::uint64_t now_ns) {
   if (now_ns >= links_.next_ns())
-    engine_.tally().count(Counter::kDroppedHandshake, links_.sweep(Engine::kForgetNs, now_ns));
+    engine_.tally().count(Counter::kDroppedHandshake, links_.sweep(limits::kForgetNs, now_ns));
   const TrustKeeper& trust = session_.trust();
   trust_changes_ = trust.changes();
   vouchers_.refresh();
@@ -309,7 +309,7 @@ void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
     return;
   }
   if (!await_channel(head, false, now_ns) && begins_message(head.frame))
-    engine_.transport().refusals().deny(from, head.frame, denied_type::kClear);
+    engine_.transport().refuse_plaintext(from, head.frame);
 }
 
 void Channels::recheck_seal_mode(const Envelope& envelope, std::uint64_t now_ns) {

@@ -54,7 +54,7 @@ class Channels final : Access::Registry {
 
   // channels.cpp
   std::shared_ptr<const std::string> capability_of(std::uint64_t id_begin) const override;
-  bool may_answer(const Caller* member, std::string_view capability) const override;
+  bool may_answer(const PeerIdentity* member, std::string_view capability) const override;
   // Removes expired links, and gives the engine the current seal mode.
   void refresh(std::uint64_t now_ns);
   bool is_required() const noexcept { return engine_.sealing().mode == Seal::kRequired; }

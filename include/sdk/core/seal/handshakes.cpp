@@ -67,8 +67,8 @@ Channel Channels::make_channel(Introduction&& other, const noise::Keys& keys, st
 void Channels::send(const Id& to, ChannelOption option, std::uint64_t offer,
                     std::string_view message, std::uint64_t now_ns) {
   const bool is_hello = option.kind == OptionKind::kHello;
-  auto [envelope, frame] = engine_.transport().writer().head_for(
-      to, is_hello ? FrameKind::kProbe : FrameKind::kAck, now_ns);
+  auto [envelope, frame] =
+      engine_.transport().head_for(to, is_hello ? FrameKind::kProbe : FrameKind::kAck, now_ns);
   envelope.version_and_length = kVersionAndLength + 1;
   envelope.payload_length.set(static_cast<std::uint16_t>(sizeof frame + message.size()));
   frame.transfer.set(offer);

@@ -110,10 +110,10 @@ std::expected<Introduction, HandshakeError> VoucherKeeper::check(std::string_vie
   }
   std::string user = (*claims)->users ? agent::user_of_instance(instance) : std::string();
   const std::uint64_t its_until_s = agent::read_voucher(voucher).value_or(agent::Voucher{}).until_s;
-  return Introduction{
-      std::make_shared<const Caller>(std::move(name), std::move(user), *claims,
-                                     is_readable && is_readable_, std::min(until_s_, its_until_s)),
-      terms};
+  return Introduction{std::make_shared<const PeerIdentity>(std::move(name), std::move(user),
+                                                           *claims, is_readable && is_readable_,
+                                                           std::min(until_s_, its_until_s)),
+                      terms};
 }
 
 }  // namespace sluice::agentlib

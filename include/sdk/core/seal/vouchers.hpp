@@ -28,7 +28,7 @@ struct HandshakeTerms {
 
 // The verified identity and parameters of a peer.
 struct Introduction {
-  std::shared_ptr<const Caller> caller;
+  std::shared_ptr<const PeerIdentity> caller;
   HandshakeTerms terms;
 };
 

@@ -90,7 +90,7 @@ class Daemon final : public WorkerTransport {
     request.copy(reinterpret_cast<char*>(message->bytes()), request.size());
     message->id = ++last_request;
     if (!pass.service.empty())
-      message->caller = std::make_shared<agentlib::Caller>(
+      message->caller = std::make_shared<agentlib::PeerIdentity>(
           pass.service + "/1", "", std::make_shared<agent::PassClaims>(pass), false, 0);
     auto answer = std::make_shared<Answer>();
     broker.handle(std::move(message), [answer](const Reply& reply) {

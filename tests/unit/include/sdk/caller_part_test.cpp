@@ -1,4 +1,5 @@
 // The engine's caller part on a transport, without a server. The tests play the replicas.
+#include <array>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -14,7 +15,7 @@ class CallerPart : public PartFixture, public ReplicaAuthorizer, public CallObse
   using Stage = CallProgress::Stage;
   static constexpr Target kService{.id = Id{{9}}, .capability = true};
 
-  bool may_serve(const Caller* /*member*/, std::string_view capability) const override {
+  bool may_serve(const PeerIdentity* /*member*/, std::string_view capability) const override {
     return capability != "forbidden";
   }
   void on_progress(const CallProgress& progress) override {
@@ -136,10 +137,30 @@ TEST_F(CallerPart, ThePolicyDecidesWhetherACallOutlastsAShutdown) {
   request({.to = {peer_.id()}});
   refuse_message(busy_type::kLeaving);
   EXPECT_TRUE(events_.empty());
-  retry_.shutdown_error = "gone";
+  retry_.fails_at_shutdown = true;
+  retry_.shutdown_text = "gone";
   request({.to = {peer_.id()}, .retry = &retry_});
   refuse_message(busy_type::kLeaving);
   EXPECT_EQ(outcome().failure.text, "gone");
+}
+
+TEST_F(CallerPart, OnlyPlainOneWayMessagesMayBeOrderedOrBatched) {
+  EXPECT_TRUE(is_consistent({.is_ordered = true, .batch_size = 256}));
+  EXPECT_FALSE(is_consistent({.is_ordered = true, .batch_size = 257}));
+  EXPECT_FALSE(is_consistent({.batch_size = 2}));
+  EXPECT_FALSE(is_consistent({.type = 1, .is_ordered = true}));
+  EXPECT_FALSE(is_consistent({.flags = SLUICE_ANSWER_WANTED, .is_ordered = true}));
+  EXPECT_FALSE(is_consistent({.to = kService, .is_ordered = true}));
+}
+
+TEST_F(CallerPart, AHeaderOptionMustFitAndMustNotTravelInAnOffer) {
+  const std::array<std::byte, kMaxOptionBytes + kHeaderUnitBytes> too_long{};
+  const Bytes option = Bytes(too_long).first(kMaxOptionBytes);
+  EXPECT_TRUE(is_consistent({.header_option = option}));
+  EXPECT_FALSE(is_consistent({.header_option = too_long}));
+  EXPECT_FALSE(is_consistent({.header_option = option.first(1)}));
+  EXPECT_FALSE(is_consistent({.flags = SLUICE_REPEATABLE, .header_option = option}));
+  EXPECT_FALSE(is_consistent({.to = {kService.id, true, true}, .header_option = option}));
 }
 
 TEST_F(CallerPart, ANestedCallEndsAtItsParentsDeadline) {

@@ -173,8 +173,7 @@ TEST(NameHandoverRace, TheOldAgentDoesNotOutbidItsSuccessor) {
     Engine old({.self = id_of_name(kName), .incarnation = 5});
     Engine peer({.self = id_of_name("a/b/d/1"), .incarnation = 1});
     if (hands_over) old.hand_over(1);
-    Datagram::Head answer =
-        peer.transport().writer().head_for(id_of_name(kName), FrameKind::kRefuse, 1);
+    Datagram::Head answer = peer.transport().head_for(id_of_name(kName), FrameKind::kRefuse, 1);
     answer.frame.extra.set(std::to_underlying(RefuseReason::kSuperseded));
     answer.frame.heard.set(5);
     answer.frame.transfer.set(6);

@@ -91,7 +91,7 @@ TEST_F(SealedInput, ASecondHostWithTheAgentsAddress) {
   options.incarnation += 1;
   Engine forger(options);
   const Datagram::Head overheard =
-      pay_.driver.engine().transport().writer().head_for(web_.id, FrameKind::kAccept, now_ns);
+      pay_.driver.engine().transport().head_for(web_.id, FrameKind::kAccept, now_ns);
   forger.input(std::as_bytes(std::span(&overheard, 1)), now_ns);
   for (const std::uint32_t flags : {+SLUICE_REPEATABLE, 0})
     forger.submit({.to = target_of(flags != 0 ? "@pay" : "acme/prod/pay/1"), .flags = flags},

@@ -54,7 +54,7 @@ TEST(Sender, ALateRefusalDoesNotSendAMessageToYetAnotherProgram) {
   ASSERT_TRUE(sender.restart(first->packet, kDoubtNs).empty());
   sender.deny(first->packet, false);
   EXPECT_FALSE(sender.next(1400, 3));
-  EXPECT_EQ(first->message->doubt_ns, kDoubtNs);
+  EXPECT_EQ(first->message->proof_due_ns, kDoubtNs);
 }
 
 class SendOrder : public testing::Test {

@@ -20,7 +20,7 @@ class ToolCalls : public ServiceFixture, public Access::Registry {
       if (address_of(name) >> 8 == id_begin >> 8) return std::make_shared<const std::string>(name);
     return nullptr;
   }
-  bool may_answer(const Caller* /*member*/, std::string_view capability) const override {
+  bool may_answer(const PeerIdentity* /*member*/, std::string_view capability) const override {
     return capability != forbidden_;
   }
 

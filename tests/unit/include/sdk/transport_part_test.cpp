@@ -51,6 +51,15 @@ TEST_F(TransportPart, ResendsOnlyTheLostFragment) {
   EXPECT_EQ(acknowledge(again[0], 1), 1U);
 }
 
+TEST_F(TransportPart, RemovesAllMatchingMessagesAndSendsTheRest) {
+  for (const std::size_t bytes : {1, 1, 2, 1})
+    queue(bytes);
+  peer_.sender().remove_if([](const Outgoing& message) { return message.payload.size() == 1; });
+  const auto frames = sent_to(peer_);
+  ASSERT_EQ(frames.size(), 1U);
+  EXPECT_EQ(frames[0].size.get(), 2U);
+}
+
 TEST_F(TransportPart, StaysWithinTheReceiversCredit) {
   queue(100'000);
   acknowledge(sent_to(peer_).back(), UINT64_MAX, 4);

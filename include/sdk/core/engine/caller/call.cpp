@@ -29,6 +29,7 @@ void Call::complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) 
   Peer& to = *sending.peer;
   if (!is_repeated) attempts.queued_ns = to.sender().progress_ns();
   frame.extra.set(left_ms(now_ns));
+  if (!to.identity()) frame.flags &= static_cast<std::uint8_t>(~frame_flag::kPost);
   const std::uint64_t transfer = sending.message->transfer;
   if (options.is_ordered && (options.batch_size > 1 || callee_of(to).queue.keeps_order())) {
     frame.flags = frame_flag::kRecords;

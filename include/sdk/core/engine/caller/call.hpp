@@ -130,9 +130,9 @@ struct Call final : MessageSource, Timed, InBlock {
   }
   // Returns the size of the header options in the first fragment.
   std::uint32_t option_bytes() const noexcept {
-    constexpr std::size_t kRoom = 15 * kHeaderUnitBytes - kEnvelopeBytes - sizeof(SealOption);
     const auto given = static_cast<std::uint32_t>(options.header_option.size());
-    return given + (options.trace ? trace_option_bytes(*options.trace, kRoom - given) : 0);
+    return given +
+           (options.trace ? trace_option_bytes(*options.trace, kMaxOptionBytes - given) : 0);
   }
   bool has(std::uint32_t flag) const noexcept { return (options.flags & flag) != 0; }
   // Returns after how much silence the receiver counts as lost.

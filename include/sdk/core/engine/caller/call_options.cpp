@@ -4,10 +4,22 @@
 #include <string>
 #include <string_view>
 
+#include "sdk/core/engine/common/record_batch.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::agentlib {
+
+bool is_consistent(const CallOptions& options) noexcept {
+  const bool may_be_ordered = !options.to.capability && !options.is_post && options.type == 0 &&
+                              (options.flags & (SLUICE_ANSWER_WANTED | SLUICE_MORE)) == 0;
+  if (options.is_ordered && !may_be_ordered) return false;
+  const std::size_t max_batch = options.is_ordered ? BatchedRecord::kMaxPerBatch : 1;
+  if (options.batch_size == 0 || options.batch_size > max_batch) return false;
+  const std::size_t bytes = options.header_option.size();
+  return bytes == 0 || (bytes <= kMaxOptionBytes && bytes % kHeaderUnitBytes == 0 &&
+                        !options.to.all && (options.flags & SLUICE_REPEATABLE) == 0);
+}
 
 Result<CallOptions> options_for(std::string_view destination) {
   CallOptions options;

@@ -2,6 +2,7 @@
 // from these options and from events, and never look at a call's state. Plain values; one thread.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -11,6 +12,8 @@
 #include "sdk/core/engine/common/events.hpp"
 #include "sdk/core/engine/common/timers.hpp"
 #include "sluice/base/result.hpp"
+#include "sluice/wire/envelope.hpp"
+#include "sluice/wire/options.hpp"
 
 namespace sluice::agentlib {
 
@@ -30,9 +33,13 @@ struct RetryPolicy {
   // If true, a call to a named agent whose handlers are occupied waits for an invitation, instead
   // of retransmitting the message.
   bool awaits_invitation = false;
-  // If set, a call to an agent that shuts down without a successor fails as busy with this text,
-  // instead of waiting for the agent's next process.
-  const char* shutdown_error = nullptr;
+  // If true, a call to an agent that shuts down fails, instead of waiting for the agent's next
+  // process. A one-way message still waits for a successor that the agent has announced.
+  bool fails_at_shutdown = false;
+  // The reason and the text of that failure. They also apply to a call with CallOptions::handler,
+  // which never waits for the next process.
+  sluice_reason shutdown_reason = SLUICE_UNREACHABLE;
+  const char* shutdown_text = "not delivered: this replica no longer serves the capability";
 };
 inline constexpr RetryPolicy kDefaultRetryPolicy;
 
@@ -61,6 +68,10 @@ class CallObserver {
  protected:
   ~CallObserver() = default;
 };
+
+// The room that an envelope has for CallOptions::header_option and the trace context together.
+inline constexpr std::size_t kMaxOptionBytes =
+    15 * kHeaderUnitBytes - kEnvelopeBytes - sizeof(SealOption);
 
 // Whatever the plain pointers and spans refer to must outlive the call.
 struct CallOptions {
@@ -100,6 +111,10 @@ struct CallOptions {
   const RetryPolicy* retry = &kDefaultRetryPolicy;
   CallObserver* observer = nullptr;
 };
+
+// Returns whether the preconditions of `is_ordered`, `batch_size` and `header_option` hold.
+// Submitting a call asserts this.
+bool is_consistent(const CallOptions& options) noexcept;
 
 // Returns the options that address an agent, "@ADDRESS" or "*ADDRESS".
 Result<CallOptions> options_for(std::string_view destination);

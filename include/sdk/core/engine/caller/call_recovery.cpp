@@ -23,10 +23,9 @@ bool CallRecovery::take_refusal(Peer& peer, const Outgoing& message, const Frame
   Failure failure = errors_.refusal_of(*call, frame);
   // These refusals say nothing about other copies: an earlier program may have handled one, and a
   // clock may be right again for the next.
-  const bool is_copy = packets_between(message.first_repeat, frame.offset.get()) >= 0;
   const bool is_uncertain =
-      message.first_repeat != 0 &&
-      (reason == RefuseReason::kClock || (reason == RefuseReason::kNoKey && is_copy));
+      (reason == RefuseReason::kClock && message.was_resent()) ||
+      (reason == RefuseReason::kNoKey && message.was_resent_by(frame.offset.get()));
   if (is_chunk || is_uncertain) failure.delivered = was_delivered(*call);
   if (reason == RefuseReason::kAbandoned) failure.text = errors_.with_cause(*call, failure.text);
   if (is_chunk || reason == RefuseReason::kDenied) {
@@ -43,12 +42,16 @@ void CallRecovery::take_busy(Call& call, Peer& peer, const Frame& frame, std::ui
   const bool is_at_work = frame.size.get() == kAtWorkSize;
   const bool is_leaving = frame.message_type.get() == busy_type::kLeaving;
   if (ReceiverQueue& queue = callee_of(peer).queue; queue.keeps_order()) queue.room = 1;
-  if (is_at_work) call.attempts.started_ns = now_ns;
+  if (is_at_work) {
+    // The peer had begun nothing of the message, and now refuses all earlier packets, too.
+    Sender::deny_through(*call.as<Sending>()->message, frame.offset.get());
+    call.attempts.started_ns = now_ns;
+  }
   call.report_progress();
   // A closing agent accepts no later copy, and would have acknowledged an earlier one.
   if (frame.announces_successor() && call.is_one_way_by_name())
     return hold_for_successor(peer, call, now_ns);
-  if (is_leaving && retry.shutdown_error != nullptr) return calls_.fail_at_shutdown(call, now_ns);
+  if (is_leaving && retry.fails_at_shutdown) return calls_.fail_at_shutdown(call, now_ns);
   if (!call.as<Sending>()->message->is_certainly_missing()) return;
   if (call.options.to.capability)
     return calls_.retry_or_fail(call, errors_.refusal_of(call, frame), now_ns);
@@ -67,7 +70,7 @@ void CallRecovery::hold_for_successor(Peer& peer, const Call& refused, std::uint
     if (call == nullptr) continue;
     const bool follows = refused.options.is_ordered && call->options.is_ordered &&
                          (message->transfer == 0 || message->transfer > first) &&
-                         message->doubt_ns == kNever;
+                         !message->awaits_proof();
     if (follows || call == &refused) calls.push_back(call);
   }
   for (Call* call : calls) {
@@ -180,10 +183,11 @@ void CallRecovery::fail_upload(Peer& peer, std::uint64_t transfer, std::uint64_t
 
 void CallRecovery::take_restart(Peer& peer, std::uint32_t first_new, const char* why,
                                 std::uint64_t now_ns) {
-  const std::uint64_t doubt_ns = now_ns + std::max(kNsPerSecond, peer.sender().path().timeout_ns());
-  const Sender::Arrived old = peer.sender().restart(first_new, doubt_ns);
+  const std::uint64_t proof_due_ns =
+      now_ns + std::max(kNsPerSecond, peer.sender().path().timeout_ns());
+  const Sender::Arrived old = peer.sender().restart(first_new, proof_due_ns);
   for (const auto& message : peer.sender().messages())
-    if (message->doubt_ns != kNever) calls_.update(*call_of(*message), now_ns);
+    if (message->awaits_proof()) calls_.update(*call_of(*message), now_ns);
   for (const auto& message : old) {
     Call* call = call_of(*message);
     if (call == nullptr) continue;
@@ -209,7 +213,7 @@ void CallRecovery::take_restart(Peer& peer, std::uint32_t first_new, const char*
 void CallRecovery::end_uncertain(Peer& peer, const char* why, std::uint64_t now_ns) {
   std::vector<Call*> uncertain;
   for (const auto& message : peer.sender().messages())
-    if (message->doubt_ns != kNever) uncertain.push_back(call_of(*message));
+    if (message->awaits_proof()) uncertain.push_back(call_of(*message));
   for (Call* call : uncertain)
     calls_.retry_or_fail(*call, restart_failure(why, was_delivered(*call)), now_ns);
 }

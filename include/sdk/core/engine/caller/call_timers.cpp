@@ -16,8 +16,8 @@ std::uint64_t CallTimers::extended_ns(const Call& call, std::uint64_t from_ns,
           ? std::min(interruptions_.limited_ns, from_ns + limits::kMaxExtensionNs)
           : std::max(interruptions_.limited_ns, interruptions_.outage_ns);
   const auto* sending = call.as<Sending>();
-  const bool is_behind = sending != nullptr && sending->message->in_flight == 0 &&
-                         sending->message->hold_ns == 0 && !call.attempts.was_busy;
+  const bool is_behind =
+      sending != nullptr && sending->message->is_waiting_for_turn() && !call.attempts.was_busy;
   const std::uint64_t turn_ns =
       is_behind ? sending->peer->sender().progress_ns() : call.attempts.queued_ns;
   return std::max({from_ns, held_ns, turn_ns, interruptions_.resumed_ns}) + wait_ns;
@@ -55,7 +55,7 @@ std::uint64_t CallTimers::missing_until_ns(const Call& call) const noexcept {
     next.timer_ns = std::min(next.timer_ns, timer_ns.value_or(due_ns));
   };
   if (const auto* sending = call.as<Sending>())
-    add(Deadline::kRestarted, sending->message->doubt_ns);
+    add(Deadline::kRestarted, sending->message->proof_deadline_ns());
   if (call.attempts.missing_ns != 0 && !call.is<FanOut>()) {
     // Packets in transit may still arrive. That is never ruled out for the offers of a repeatable
     // request, so it waits as long as for any answer, unless it has its own limit.

@@ -36,7 +36,12 @@ struct Callee final : PeerExtension {
   bool has_first_calls = false;   // Calls wait for the first contact with it.
 };
 
-inline Callee& callee_of(const Peer& peer) {
+// Returns the peer's Callee, and creates it on first use.
+inline Callee& callee_of(Peer& peer) {
+  return peer.extension<Callee>();
+}
+// Returns an empty Callee if the peer has none yet.
+inline const Callee& callee_of(const Peer& peer) noexcept {
   return peer.extension<Callee>();
 }
 

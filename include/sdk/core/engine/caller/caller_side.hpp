@@ -18,7 +18,8 @@ struct ReceiverStatus {
   bool has_answered = false;
   std::uint64_t heard_ns = 0;  // the time of its latest frame, or else of the first call to it
   ReceiverQueue queue = {};
-  const Caller* identity = nullptr;  // It is null in plaintext, and valid until the next input.
+  const PeerIdentity* identity =
+      nullptr;  // It is null in plaintext, and valid until the next input.
 };
 
 class CallerSide {
@@ -54,7 +55,7 @@ class CallerSide {
     const bool keeps_order = callee.is_moving || callee.queue.keeps_order();
     callee.is_moving = false;
     callee.queue = {.room = keeps_order ? std::optional(1U) : std::nullopt};
-    peer.pending().probe |= keeps_order;
+    if (keeps_order) peer.request_probe();
   }
 
  private:

@@ -12,6 +12,7 @@ namespace sluice::agentlib {
 
 std::uint64_t Calls::submit(CallOptions&& options, std::uint64_t now_ns,
                             const ParentRequest* parent) {
+  assert(is_consistent(options));
   auto call = std::make_unique<Call>(std::move(options));
   if (call->has(SLUICE_MORE)) call->upload = std::make_unique<Upload>();
   call->is_idempotent = call->has(SLUICE_REPEATABLE);
@@ -289,7 +290,7 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
     message->flags |= frame_flag::kMore;
     call.upload->key = message->key;
   }
-  peer.pending().probe |= inputs_.options.compresses && !peer.knows_features();
+  if (inputs_.options.compresses && !peer.knows_features()) peer.request_probe();
   peer.request_timeout(call.options.silence_ns);
   call.state.emplace<Sending>(Sending{{.peer = &peer}, message.get(), offers});
   call.attempts.started_ns = now_ns;
@@ -348,7 +349,7 @@ void Calls::advance(std::uint64_t now_ns) {
 }
 
 void Calls::handle_timer(Call& call, std::uint64_t now_ns) {
-  if (auto* sending = call.as<Sending>()) sending->heard_ns = sending->message->heard_ns;
+  if (auto* sending = call.as<Sending>()) sending->heard_ns = sending->message->acknowledged_ns();
   const auto cause = timers_.overdue(call, now_ns);
   if (!cause) return update(call, now_ns);
   switch (*cause) {

@@ -43,9 +43,9 @@ void OfferSender::enqueue(Call& call, std::uint64_t now_ns) {
     // The agent may be a program that does not use this library and never acknowledges a message.
     // Such programs reply to an echo request.
     if (Peer* peer = transport_.peers().find(call.options.to.id)) {
-      peer->pending().echo = peer->incarnation() == 0;
+      peer->set_echo_request(peer->incarnation() == 0);
       // A probe makes first contact on a path that drops the payload of offers.
-      peer->pending().probe |= peer->incarnation() == 0 && inputs_.sealing.mode == Seal::kOff;
+      if (peer->incarnation() == 0 && inputs_.sealing.mode == Seal::kOff) peer->request_probe();
       transport_.peers().schedule(*peer);
     }
   }

@@ -49,12 +49,8 @@ void Calls::retry_or_fail(Call& call, Failure failure, std::uint64_t now_ns) {
 }
 
 void Calls::fail_at_shutdown(Call& call, std::uint64_t now_ns) {
-  const char* text = call.options.retry->shutdown_error;
-  fail(call,
-       {.reason = text != nullptr ? SLUICE_BUSY : SLUICE_UNREACHABLE,
-        .retryable = true,
-        .text =
-            text != nullptr ? text : "not delivered: this replica no longer serves the capability"},
+  const RetryPolicy& retry = *call.options.retry;
+  fail(call, {.reason = retry.shutdown_reason, .retryable = true, .text = retry.shutdown_text},
        now_ns);
 }
 
@@ -111,9 +107,9 @@ void Calls::detach(Call& call) {
     } else if (Outgoing* message = call.as<Sending>()->message) {
       peer.sender().remove(message);
     }
-    for (std::size_t i = peer.sender().messages().size(); call.upload && i-- > 0;) {
-      Outgoing* part = peer.sender().messages()[i].get();
-      if (part->is_own_part() && part->transfer == transfer) peer.sender().remove(part);
+    if (call.upload) {
+      peer.sender().remove_if(
+          [&](const Outgoing& part) { return part.is_own_part() && part.transfer == transfer; });
     }
     unregister_call(peer, transfer);
     peer.incoming().drop_if(

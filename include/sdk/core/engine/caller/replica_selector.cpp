@@ -85,7 +85,7 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
   Callee& callee = callee_of(peer);
   if (call.is_one_way_by_name() && frame.announces_successor()) {
     callee.is_moving = true;
-  } else if ((call.options.handler || call.options.retry->shutdown_error != nullptr) &&
+  } else if ((call.options.handler || call.options.retry->fails_at_shutdown) &&
              frame.message_type.get() == busy_type::kLeaving) {
     return calls_.fail_at_shutdown(call, now_ns);
   }

@@ -29,8 +29,8 @@ static_assert(sizeof(Datagram::Head) == kEnvelopeBytes + agent_frame::kHeaderByt
 struct Received {
   Envelope envelope;
   Bytes payload;
-  const Caller* caller = nullptr;  // the other end of its channel; nullptr: it came in clear
-  Bytes header = {};               // the envelope with its options
+  const PeerIdentity* caller = nullptr;  // the other end of its channel; nullptr: it came in clear
+  Bytes header = {};                     // the envelope with its options
 
   std::optional<TraceContext> trace() const {
     return header.size() > kEnvelopeBytes ? find_trace(header) : std::nullopt;

@@ -24,7 +24,7 @@ namespace sluice::agentlib {
 
 using Bytes = std::span<const std::byte>;
 
-class Caller;
+class PeerIdentity;
 struct Message;
 
 // When a message gets its handler: see turns.hpp.
@@ -51,7 +51,7 @@ struct Message : sluice_message {
   // A routed tool call takes a slot of this capability, and `sent_to` is its MCP server.
   std::uint64_t function = 0;
   std::shared_ptr<const std::string> capability_name;  // that `capability` points to
-  std::shared_ptr<const Caller> caller;                // nullptr: it came in clear
+  std::shared_ptr<const PeerIdentity> caller;          // nullptr: it came in clear
   std::size_t block_bytes = 0;                         // of memory, with the payload
   // All receivers of a plaintext broadcast get the same number. Other messages have 0.
   std::uint64_t broadcast = 0;

@@ -8,9 +8,9 @@
 
 namespace sluice::agentlib {
 
-Caller::Caller(std::string its_name, std::string its_user,
-               std::shared_ptr<const agent::PassClaims> claims, bool is_readable,
-               std::uint64_t until_s)
+PeerIdentity::PeerIdentity(std::string its_name, std::string its_user,
+                           std::shared_ptr<const agent::PassClaims> claims, bool is_readable,
+                           std::uint64_t until_s)
     : sluice_caller{},
       name_(std::move(its_name)),
       user_(std::move(its_user)),

@@ -1,5 +1,5 @@
-// The authenticated identity of the agent at the other end of an encrypted channel. A Caller never
-// changes, so any thread may read it.
+// The authenticated identity of the agent at the other end of an encrypted channel. A PeerIdentity
+// never changes, so any thread may read it.
 #pragma once
 
 #include <cstdint>
@@ -16,13 +16,14 @@ struct PassClaims;
 namespace sluice::agentlib {
 
 // Implements the C API's sluice_caller. Each message from the channel shares ownership of it.
-class Caller : public sluice_caller, public std::enable_shared_from_this<Caller> {
+class PeerIdentity : public sluice_caller, public std::enable_shared_from_this<PeerIdentity> {
  public:
   // `its_user` is empty unless the agent acts for a signed-in user.
-  Caller(std::string its_name, std::string its_user,
-         std::shared_ptr<const agent::PassClaims> claims, bool is_readable, std::uint64_t until_s);
-  Caller(const Caller&) = delete;
-  Caller& operator=(const Caller&) = delete;
+  PeerIdentity(std::string its_name, std::string its_user,
+               std::shared_ptr<const agent::PassClaims> claims, bool is_readable,
+               std::uint64_t until_s);
+  PeerIdentity(const PeerIdentity&) = delete;
+  PeerIdentity& operator=(const PeerIdentity&) = delete;
 
   const agent::PassClaims& claims() const noexcept { return *claims_; }
   // Returns whether the agent's pass restricts what the agent may call.
@@ -46,7 +47,7 @@ class Caller : public sluice_caller, public std::enable_shared_from_this<Caller>
 class ReplicaAuthorizer {
  public:
   // Returns whether the agent may serve the capability. `member` is null in plaintext.
-  virtual bool may_serve(const Caller* member, std::string_view capability) const = 0;
+  virtual bool may_serve(const PeerIdentity* member, std::string_view capability) const = 0;
 
  protected:
   ~ReplicaAuthorizer() = default;

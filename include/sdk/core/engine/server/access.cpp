@@ -67,7 +67,7 @@ Result<CallerList> CallerList::parse(std::span<const std::string> patterns,
   return list;
 }
 
-bool CallerList::has(const Caller& caller) const noexcept {
+bool CallerList::has(const PeerIdentity& caller) const noexcept {
   return std::ranges::any_of(entries_, [&](const Entry& entry) {
     return CallerPattern{entry.service, entry.tenant}.matches(caller.claims().service,
                                                               caller.tenant);
@@ -80,7 +80,7 @@ void Access::allow(std::uint64_t capability, std::optional<CallerList> callers) 
   if (callers) lists_.push_back({capability >> 8, std::move(*callers)});
 }
 
-bool Access::is_listed(const Caller* caller, std::uint64_t sent_to) const {
+bool Access::is_listed(const PeerIdentity* caller, std::uint64_t sent_to) const {
   const auto admits = [&](const List& list) {
     return caller != nullptr && list.callers.has(*caller);
   };
@@ -98,7 +98,7 @@ bool Access::is_listed(const Caller* caller, std::uint64_t sent_to) const {
   return !is_alias || std::ranges::all_of(lists_, admits);
 }
 
-std::uint16_t Access::judge(const Caller* caller, std::uint64_t sent_to) const {
+std::uint16_t Access::judge(const PeerIdentity* caller, std::uint64_t sent_to) const {
   // The list comes first, because Handlers::drop_if_denied() lets kPass pass.
   if (has_lists() && !is_listed(caller, sent_to))
     return caller == nullptr ? denied_type::kClear : denied_type::kCallers;
@@ -115,7 +115,7 @@ std::uint64_t Access::tool_server_of(std::uint64_t function) const {
   return registry_->capability_of(server) ? server : 0;
 }
 
-bool Access::may_serve(const Caller* member, std::string_view capability) const {
+bool Access::may_serve(const PeerIdentity* member, std::string_view capability) const {
   return (member == nullptr ||
           agent::lacks_for(member->claims(), capability) == agent::Lacks::kNothing) &&
          (registry_ == nullptr || registry_->may_answer(member, capability));

@@ -25,7 +25,7 @@ class CallerList {
  public:
   // Errors: kInvalidArgument, with a text for users.
   static Result<CallerList> parse(std::span<const std::string> patterns, std::uint16_t own_tenant);
-  bool has(const Caller& caller) const noexcept;
+  bool has(const PeerIdentity& caller) const noexcept;
 
  private:
   struct Entry {
@@ -44,7 +44,7 @@ class Access final : public ReplicaAuthorizer {
     virtual std::shared_ptr<const std::string> capability_of(std::uint64_t id_begin) const = 0;
     // Whether this member, which is null in plaintext, may take the agent's calls to the
     // capability.
-    virtual bool may_answer(const Caller* member, std::string_view capability) const = 0;
+    virtual bool may_answer(const PeerIdentity* member, std::string_view capability) const = 0;
 
    protected:
     ~Registry() = default;
@@ -61,14 +61,14 @@ class Access final : public ReplicaAuthorizer {
   bool has_lists() const noexcept { return !lists_.empty(); }
 
   // Returns a denied_type, or 0 if the message may be taken. `caller`: nullptr if it came in clear.
-  std::uint16_t denial(const Caller* caller, std::uint64_t sent_to) const {
+  std::uint16_t denial(const PeerIdentity* caller, std::uint64_t sent_to) const {
     const bool is_free = lists_.empty() && (caller == nullptr || !caller->limits_calls());
     return is_free ? 0 : judge(caller, sent_to);
   }
   // Returns the address of the MCP server that gets routed tool calls to this capability, or 0 if
   // the agent does not offer both.
   std::uint64_t tool_server_of(std::uint64_t function) const;
-  bool may_serve(const Caller* member, std::string_view capability) const override;
+  bool may_serve(const PeerIdentity* member, std::string_view capability) const override;
 
  private:
   struct List {
@@ -76,8 +76,8 @@ class Access final : public ReplicaAuthorizer {
     CallerList callers;
   };
 
-  bool is_listed(const Caller* caller, std::uint64_t sent_to) const;
-  std::uint16_t judge(const Caller* caller, std::uint64_t sent_to) const;
+  bool is_listed(const PeerIdentity* caller, std::uint64_t sent_to) const;
+  std::uint16_t judge(const PeerIdentity* caller, std::uint64_t sent_to) const;
 
   std::vector<List> lists_;
   const Registry* registry_ = nullptr;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sdk/core/engine/server/request_policy.hpp"
+
 namespace sluice::agentlib {
 namespace {
 
@@ -239,7 +241,7 @@ void Admission::arrived(Message& message, std::uint64_t transfer, std::uint64_t 
   if (invitations_.empty()) return;
   const auto open = find(message.sender(), transfer);
   if (open == invitations_.end()) return;
-  if (!needs_free_slot(message) || open->holds != Invitation::Holds::kNothing)
+  if (!policy_of(message).needs_free_slot || open->holds != Invitation::Holds::kNothing)
     message.turn.priority = Rank::kInvited;
   drop(open);
 }

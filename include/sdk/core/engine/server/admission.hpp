@@ -20,16 +20,6 @@
 
 namespace sluice::agentlib {
 
-// Returns whether a request is accepted only if its handler can start at once. On the wire, the job
-// option asks for this: an attempt's time limit runs from its acceptance, and a queue of jobs can
-// take far longer than the recent requests suggest.
-inline bool needs_free_slot(const Message& message) noexcept {
-  return message.job != nullptr;
-}
-inline bool needs_free_slot(const Received& in) noexcept {
-  return in.header.size() > kEnvelopeBytes && find_job(in.header);
-}
-
 // The concurrency slots of one handler, and the messages and tickets that wait for them.
 struct HandlerSlots {
   // These values of `capability` stand for the default limit, and for messages without a limit.

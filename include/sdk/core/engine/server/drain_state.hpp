@@ -11,6 +11,7 @@ namespace sluice::agentlib {
 struct DrainState {
   std::uint64_t until_ns = kNever;        // Unfinished work is given up at this time.
   std::uint64_t posts_until_ns = kNever;  // Posts that were in flight are accepted until then.
+  std::uint64_t finished_ns = kNever;     // the time of the first Shutdown::finish()
   bool is_drained = false;                // All accepted messages are handled or given up.
   bool has_successor = false;  // Another process takes over the name, and refusals say so.
 

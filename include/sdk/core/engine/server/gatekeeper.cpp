@@ -53,7 +53,7 @@ void Gatekeeper::take_offer(Peer& peer, const Received& in, const Frame& frame,
   if (!handlers_.has_room_for_message(size) || !streams_.may_start(frame)) {
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);
   }
-  if ((is_to_capability || history.needs_free_slot) &&
+  if ((is_to_capability || history.policy.needs_free_slot) &&
       (in.envelope.flags & message_flag::kAllMembers) == 0) {
     const Admission::Verdict verdict = judge_offer(peer, in, frame, now_ns);
     if (!Admission::takes(verdict)) return;
@@ -81,7 +81,7 @@ Admission::Verdict Gatekeeper::judge_offer(Peer& peer, const Received& in, const
       .transfer = transfer,
       .turn = {now_ns - std::min(age_ns, now_ns), in.envelope.traffic_class()},
       .answer_ns = std::max(history.answer_ns, peer.sender().path().round_trip_ns()),
-      .needs_free_slot = history.needs_free_slot};
+      .needs_free_slot = history.policy.needs_free_slot};
   const Admission::Verdict verdict =
       admission_.judge({.ticket = ticket,
                         .sent_to = addressed(in.envelope),
@@ -124,13 +124,13 @@ bool Gatekeeper::admits(Peer& peer, const Received& in, const Frame& frame, std:
   // Its sender may have asked another member since, so a late copy of a refused packet is refused.
   const bool may_be_refused = now_ns < history.refused_until_ns && frame.packet.get() != 0 &&
                               packets_between(frame.packet.get(), history.refused_packet) >= 0;
-  if (needs_free_slot(in)) history.needs_free_slot = true;
+  update_sender_policy(history.policy, in);
   const bool is_closed = is_closed_to(peer, frame);
-  if (!may_be_refused && !is_closed && !history.needs_free_slot &&
+  if (!may_be_refused && !is_closed && !history.policy.needs_free_slot &&
       !is_for_any_member(peer, in.envelope))
     return true;
   const bool has_begun = peer.incoming().has_begun(false, frame.transfer.get(), 0);
-  if (has_begun && history.needs_free_slot)
+  if (has_begun && history.policy.needs_free_slot)
     admission_.prolong(peer.id(), frame.transfer.get(), now_ns);
   if (has_begun && !drain_.is_drained) return true;
   if (is_closed) {
@@ -158,7 +158,7 @@ bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& 
   if (invited_ns != 0 && now_ns < invited_ns + kNsPerSecond)
     history.answer_ns = now_ns - invited_ns;
   if (admission_.redeem(peer.id(), sent_to, frame.transfer.get(), now_ns)) return true;
-  const Wait wait = history.needs_free_slot && !admission_.can_start_now(sent_to)
+  const Wait wait = history.policy.needs_free_slot && !admission_.can_start_now(sent_to)
                         ? Wait::kLong
                         : admission_.wait(sent_to, now_ns);
   if (wait == Wait::kNone ||

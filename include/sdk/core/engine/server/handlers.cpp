@@ -169,7 +169,7 @@ bool Handlers::has_room_for_message(std::uint64_t size) const noexcept {
          memory_.fits(size, MemoryShare::kWhole, admission_.handled_bytes());
 }
 
-std::uint8_t Handlers::load(std::uint64_t now_ns) noexcept {
+std::uint8_t Handlers::busy(std::uint64_t now_ns) noexcept {
   if (admission_.is_stalled()) return UINT8_MAX;
   return static_cast<std::uint8_t>(std::min<std::size_t>(
       waiting() + requests_.held_slots() + failures_.load(now_ns), UINT8_MAX));

@@ -67,7 +67,7 @@ class Handlers {
   // Returns whether max_waiting and max_memory allow another message of this size.
   bool has_room_for_message(std::uint64_t size) const noexcept;
   // Returns the load for the policy least: waiting(), more after failures, and 255 while stalled.
-  std::uint8_t load(std::uint64_t now_ns) noexcept;
+  std::uint8_t busy(std::uint64_t now_ns) noexcept;
   // Calls Admission::visit_new() if any one-way message waits.
   void visit_new_messages(const Admission::Visitor& visit) {
     if (one_way_count_ != 0) admission_.visit_new(visit);

@@ -83,10 +83,10 @@ void MessageReceiver::deliver(Peer& peer, const Received& in, const Frame& frame
   request->key = in.envelope.routing_key.get();
   request->priority = in.envelope.traffic_class();
   request->trace = message->trace;
-  request->is_movable =
-      !has_more &&
-      (needs_free_slot(*message) || gatekeeper_.is_for_any_member(peer, in.envelope)) &&
-      peer.supports(agent_feature::kReturns);
+  request->is_movable = !has_more &&
+                        (policy_of(*message).is_always_returnable ||
+                         gatekeeper_.is_for_any_member(peer, in.envelope)) &&
+                        peer.supports(agent_feature::kReturns);
   if (left_ms != 0) request->deadline_ns = message->deadline_ns;
   Request& added = requests_.add(std::move(request));
   RequesterWatch::watch(added, (in.envelope.flags & message_flag::kAllMembers) != 0, now_ns);
@@ -94,7 +94,7 @@ void MessageReceiver::deliver(Peer& peer, const Received& in, const Frame& frame
   message->flags = wants_reply ? SLUICE_ANSWER_WANTED : 0;
   if (has_more) return streams_.start(added, std::move(message));
   // Only an invitation reserves a slot while the fragments arrive.
-  if (needs_free_slot(*message) && message->turn.priority != Rank::kInvited &&
+  if (policy_of(*message).needs_free_slot && message->turn.priority != Rank::kInvited &&
       !admission_.can_start_now(message->sent_to))
     return void(handlers_.return_unfetched(*message, "the worker has no free slot"));
   admission_.add(std::move(message), now_ns);

@@ -10,6 +10,7 @@
 #include "sdk/core/engine/common/by_transfer.hpp"
 #include "sdk/core/engine/server/intake.hpp"
 #include "sdk/core/engine/server/request.hpp"
+#include "sdk/core/engine/server/request_policy.hpp"
 #include "sdk/core/engine/transport/peer.hpp"
 
 namespace sluice::agentlib {
@@ -23,9 +24,9 @@ struct AdmissionHistory {
   // Until this time, late copies of the packets up to `refused_packet` are refused as well.
   std::uint64_t refused_until_ns = 0;
   std::uint32_t refused_packet = 0;
-  bool routes_tools = false;     // The agent has offered a routed tool call.
-  bool needs_free_slot = false;  // Its requests are accepted only if a handler can start at once.
-  bool may_run = false;          // Acknowledgements allow it to skip its next offer.
+  bool routes_tools = false;  // The agent has offered a routed tool call.
+  RequestPolicy policy;
+  bool may_run = false;  // Acknowledgements allow it to skip its next offer.
 };
 
 // The RequesterWatch's timers, and the list of open requests that it sends as a sign of life.
@@ -56,7 +57,12 @@ struct Requester final : PeerExtension {
   EarlyRecords early;
 };
 
-inline Requester& requester_of(const Peer& peer) {
+// Returns the peer's Requester, and creates it on first use.
+inline Requester& requester_of(Peer& peer) {
+  return peer.extension<Requester>();
+}
+// Returns an empty Requester if the peer has none yet.
+inline const Requester& requester_of(const Peer& peer) noexcept {
   return peer.extension<Requester>();
 }
 

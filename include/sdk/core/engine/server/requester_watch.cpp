@@ -56,7 +56,7 @@ void RequesterWatch::check_deadlines(Peer& peer, std::uint64_t now_ns) {
       } else if (request->probes++ == kProbes) {
         over.push_back(transfer);
       } else {
-        peer.pending().probe = true;
+        peer.request_probe();
         request->check_ns = now_ns + limits::kCancelNs + peer.sender().path().round_trip_ns();
       }
     }
@@ -74,7 +74,7 @@ void RequesterWatch::check_silence(Peer& peer, std::uint64_t now_ns) {
   constexpr std::uint64_t kGoneNs = 10 * kNsPerSecond;
   if (requester.requests.empty()) requester_of(peer).liveness.check_ns = kNever;
   if (requester.requests.empty() || now_ns < peer.heard_ns() + limits::kProbeAfterNs) return;
-  peer.pending().probe = true;
+  peer.request_probe();
   const std::uint64_t interrupted_ns =
       std::min(std::max(interruptions.outage_ns, interruptions.limited_ns),
                peer.heard_ns() + limits::kMaxExtensionNs);

@@ -50,7 +50,7 @@ void Requests::send_reply(Request& request, Payload&& payload, std::uint8_t flag
   // SDKs fail the handlers that outlast a shutdown in several ways. A sender that schedules
   // its own retries must not count those as failures of the request.
   if ((flags & frame_flag::kError) != 0 && drain_.is_draining() &&
-      requester_of(peer).history.needs_free_slot && (type & error_type::kCode) == 0 &&
+      requester_of(peer).history.policy.blames_errors_on_drain && (type & error_type::kCode) == 0 &&
       type != error_type::kReturned)
     type = error_type::kClosed;
   message->is_ordered = (flags & (frame_flag::kPart | frame_flag::kError)) == frame_flag::kPart;
@@ -117,12 +117,9 @@ void Requests::cancel(Peer& peer, std::uint64_t transfer) {
       request->peer = nullptr;  // the program has yet to fetch the message
     }
   }
-  for (std::size_t i = peer.sender().messages().size(); i-- > 0;) {
-    Outgoing* message = peer.sender().messages()[i].get();
-    if (message->transfer == transfer && (message->flags & frame_flag::kReply) != 0) {
-      peer.sender().remove(message);
-    }
-  }
+  peer.sender().remove_if([&](const Outgoing& message) {
+    return message.transfer == transfer && (message.flags & frame_flag::kReply) != 0;
+  });
 }
 
 void Requests::cancel_all(Peer& peer) {

@@ -69,11 +69,27 @@ bool Shutdown::has_requests() const {
   return requests_.size() != 0 || transport_.peers().any_of(replies);
 }
 
-bool Shutdown::has_traffic(const Peer& peer, std::uint64_t now_ns) {
+bool Shutdown::finish(std::uint64_t now_ns) {
+  if (drain_.finished_ns == kNever) {
+    drain_.finished_ns = now_ns;
+    drain(now_ns, now_ns);
+    end_drain();
+  }
+  return lingers(now_ns) || now_ns < drain_.until_ns;
+}
+
+bool Shutdown::lingers(std::uint64_t now_ns) const noexcept {
+  return now_ns < drain_.finished_ns + 500 * kNsPerMs + 2 * inputs_.router.cluster_round_trip_ns;
+}
+
+bool Shutdown::has_traffic(std::uint64_t now_ns) const {
   // A message that follows an accepted offer must meet a refusal, not silence: only then does its
   // sender know that it may ask another replica.
-  return requester_of(peer).history.accepted_offers.is_open(now_ns) || is_receiving(peer, now_ns) ||
-         is_replying(peer, now_ns);
+  return transport_.peers().any_of([&](const Peer& peer) {
+    return requester_of(peer).history.accepted_offers.is_open(now_ns) ||
+           is_receiving(peer, now_ns) || is_replying(peer, now_ns) ||
+           (lingers(now_ns) && !peer.sender().idle());
+  });
 }
 
 // Whether a message has arrived in part, and its sender is alive.

@@ -30,8 +30,10 @@ class Shutdown {
   void defer_requests(bool defers) noexcept { drain_.has_successor = defers; }
   // Starts draining, and tells all peers to hold their messages for the successor.
   void hand_over(std::uint64_t now_ns);
-  // Gives up all accepted messages. Requests that no handler has begun go back to their senders.
-  void end_drain();
+  // Call this when the program handles nothing any more. The first call ends the drain at once.
+  // Returns whether the agent may still wait for messages in flight, which it may until the drain's
+  // deadline, and at least while it lingers.
+  bool finish(std::uint64_t now_ns);
 
   std::uint64_t next_ns() const noexcept { return check_ns_; }
   // Call this at next_ns(). Ends the drain if the work is done or the time is over.
@@ -39,8 +41,9 @@ class Shutdown {
 
   // Returns whether a request is open, or its reply is still in flight.
   bool has_requests() const;
-  // Returns whether a message from the peer, or a reply to it, is worth waiting for.
-  static bool has_traffic(const Peer& peer, std::uint64_t now_ns);
+  // Call this after finish(). Returns whether a live peer is sending a message, is about to, or has
+  // a reply to acknowledge. While the agent lingers, any unacknowledged message counts.
+  bool has_traffic(std::uint64_t now_ns) const;
   // Returns whether the peer seems dead, and its unacknowledged replies hold up the handover.
   bool delays_successor(const Peer& peer, std::uint64_t now_ns) const noexcept {
     return drain_.is_drained && drain_.has_successor &&
@@ -48,6 +51,12 @@ class Shutdown {
   }
 
  private:
+  // Marks the agent as drained, and gives up all accepted messages with a warning. Unfetched
+  // requests go back to their senders, and unfetched one-way messages are dropped. Running requests
+  // get an error reply, and their handlers and nested calls are cancelled.
+  void end_drain();
+  // Returns true for 500 ms and two cluster round trips after the first finish().
+  bool lingers(std::uint64_t now_ns) const noexcept;
   static bool is_receiving(const Peer& peer, std::uint64_t now_ns);
   static bool is_replying(const Peer& peer, std::uint64_t now_ns);
 

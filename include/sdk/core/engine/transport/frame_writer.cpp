@@ -10,7 +10,6 @@ namespace sluice::agentlib {
 
 bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
   Acknowledgements& acks = peer.acks();
-  Peer::Pending& pending = peer.pending();
   if (acks.has_overflow()) {  // These go first, or their packets would count as lost.
     const bool has_newer = acks.is_due() || acks.next_ns() != kNever;
     const PacketWindow packets = acks.pop_overflow();
@@ -22,20 +21,17 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     const std::uint64_t transfer = acks.pop_accept();
     write_head(out, peer.id(), FrameKind::kAccept, &peer, now_ns);
     out.head.frame.transfer.set(transfer);
-  } else if (pending.probe) {
-    pending.probe = false;
+  } else if (peer.take_probe_request()) {
     write_head(out, peer.id(), FrameKind::kProbe, &peer, now_ns);
   } else if (const auto piece = next_piece(peer, now_ns)) {
     write_piece(peer, *piece, out, now_ns);
     if (peer.supports(agent_feature::kShared)) coalesce(peer, *piece, out, now_ns);
-  } else if (pending.echo) {
-    pending.echo = false;
+  } else if (peer.take_echo_request()) {
     write_head(out, peer.id(), FrameKind::kProbe, nullptr, now_ns);
     if (peer.echo_ns() != 0) out.head.envelope.routing_key.set(peer.echo_ns());
     out.head.envelope.type = std::to_underlying(MessageType::kEcho);
     out.head.envelope.message_type.set(0);
-  } else if (pending.timeout || acks.is_due()) {
-    pending.timeout = false;
+  } else if (peer.take_timeout_request() || acks.is_due()) {
     write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
   } else {
     return false;
@@ -90,12 +86,11 @@ void FrameWriter::write_refusal(const Refusal& refusal, Datagram& out, std::uint
 
 [[gnu::always_inline]] inline std::optional<Sender::Piece> FrameWriter::next_piece(
     Peer& peer, std::uint64_t now_ns) {
-  peer.pacing().is_waiting = now_ns < peer.pacing().next_ns;
-  if (peer.pacing().is_waiting) return std::nullopt;
+  if (peer.wait_for_pacing(now_ns)) return std::nullopt;
   auto piece = peer.sender().next(
       size_limit_.piece_bytes(std::min(inputs_.router.jumbo_bytes, peer.jumbo_bytes())), now_ns);
   if (piece && throttle_.is_on() && (piece->message->flags & frame_flag::kReply) == 0) {
-    throttle_.sent(peer.pacing().next_ns, now_ns);
+    peer.pace(throttle_, now_ns);
   }
   size_limit_.note_path(peer.sender().size());
   return piece;
@@ -125,11 +120,7 @@ void FrameWriter::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& 
 Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f,
                               std::uint64_t now_ns) {
   const Outgoing& message = *piece.message;
-  f.flags = message.flags;
-  // The agent may have restarted with an older release.
-  if (!peer.supports(agent_feature::kRuns))
-    f.flags &= static_cast<std::uint8_t>(~frame_flag::kAgain);
-  if (!peer.identity()) f.flags &= static_cast<std::uint8_t>(~frame_flag::kPost);
+  f.flags = peer.supported_flags(message.flags);
   f.message_type.set(message.type);
   f.packet.set(piece.packet);
   f.transfer.set(message.transfer);
@@ -185,35 +176,6 @@ void FrameWriter::coalesce(Peer& peer, const Sender::Piece& first, Datagram& out
   peer.sender().note_shared(followers, used);
   out.body = {body, used};
   out.head.envelope.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + used));
-}
-
-Datagram::Head FrameWriter::head_for(const Id& to, FrameKind kind, std::uint64_t now_ns) {
-  Datagram out;
-  write_head(out, to, kind, nullptr, now_ns);
-  return out.head;
-}
-
-Datagram FrameWriter::echo(const Id& router, std::uint64_t now_ns) {
-  Datagram out;
-  write_head(out, router, FrameKind::kProbe, nullptr, now_ns);
-  out.head_bytes = kEnvelopeBytes;
-  Envelope& e = out.head.envelope;
-  e.type = std::to_underlying(MessageType::kEcho);
-  e.flags = message_flag::kNotify;
-  e.payload_length.set(0);
-  e.routing_key.set(now_ns);
-  return out;
-}
-
-Datagram FrameWriter::load_report(std::uint8_t busy, std::uint64_t now_ns) {
-  Datagram out;
-  write_head(out, inputs_.options.self, FrameKind::kPiece, nullptr, now_ns);
-  out.head_bytes = kEnvelopeBytes;
-  Envelope& e = out.head.envelope;
-  e.type = std::to_underlying(MessageType::kLoad);
-  e.payload_length.set(0);
-  e.message_type.set(busy);
-  return out;
 }
 
 }  // namespace sluice::agentlib

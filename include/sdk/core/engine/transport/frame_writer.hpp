@@ -39,14 +39,6 @@ class FrameWriter {
   // Frees the copies to which the bodies of earlier datagrams may point.
   void release_buffers() noexcept { buffers_.clear(); }
 
-  // Returns the envelope and frame for a handshake message.
-  Datagram::Head head_for(const Id& to, FrameKind kind, std::uint64_t now_ns);
-  // Returns an echo request for a router, which also asks for its terms. The routing key is the
-  // time, which the reply repeats.
-  Datagram echo(const Id& router, std::uint64_t now_ns);
-  // Returns a datagram that tells the router how busy the agent is.
-  Datagram load_report(std::uint8_t busy, std::uint64_t now_ns);
-
   // Notes that an optimisation depends on the router's terms (sluice/wire/terms.hpp).
   void request_terms() noexcept { needs_terms_ = true; }
   // Returns whether the terms were requested since the last call, so that the driver renews them.

@@ -7,12 +7,14 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <utility>
 
 #include "sdk/core/engine/common/limits.hpp"
 #include "sdk/core/engine/common/peer_identity.hpp"
 #include "sdk/core/engine/transport/acknowledgements.hpp"
 #include "sdk/core/engine/transport/reassembler.hpp"
 #include "sdk/core/engine/transport/sender.hpp"
+#include "sdk/core/engine/transport/throttle.hpp"
 
 namespace sluice::agentlib {
 
@@ -25,18 +27,6 @@ class PeerExtension {
 
 class Peer {
  public:
-  // The control frames that wait to be sent to the peer.
-  struct Pending {
-    bool probe = false;    // asks the peer's library for an acknowledgement
-    bool echo = false;     // asks for an echo, which programs without this library also send
-    bool timeout = false;  // announces requested_timeout_s()
-  };
-  // Spaces out the fragments to the peer.
-  struct Pacing {
-    std::uint64_t next_ns = 0;  // No fragment is sent before this time.
-    bool is_waiting = false;    // The peer's timer must fire at that time.
-  };
-
   Peer(const Id& id, Sender&& sender, MemoryBudget& memory, std::uint64_t now_ns);
   Peer(const Peer&) = delete;
   Peer& operator=(const Peer&) = delete;
@@ -47,17 +37,39 @@ class Peer {
   Reassembler& incoming() noexcept { return incoming_; }
   const Reassembler& incoming() const noexcept { return incoming_; }
   Acknowledgements& acks() noexcept { return acks_; }
-  Pending& pending() noexcept { return pending_; }
-  Pacing& pacing() noexcept { return pacing_; }
   // Returns a higher layer's state for this peer, and creates it on first use.
   template <class State>
-  State& extension() const {
+  State& extension() {
     PeerExtension* state = extensions_[State::kSlot].get();
     return state != nullptr ? static_cast<State&>(*state) : add_extension<State>();
   }
+  // Returns that state for reading, or its initial value if it has not been created.
+  template <class State>
+  const State& extension() const noexcept {
+    const PeerExtension* state = extensions_[State::kSlot].get();
+    return state != nullptr ? static_cast<const State&>(*state) : kInitial<State>;
+  }
+
+  // Makes the peer's next turn send a probe, which the peer answers with an acknowledgement.
+  void request_probe() noexcept { pending_.probe = true; }
+  // Sets whether the next turn sends an echo request, which programs without this library answer.
+  void set_echo_request(bool is_wanted) noexcept { pending_.echo = is_wanted; }
+  // For the FrameWriter. Each returns whether that control frame waits, and clears the request.
+  bool take_probe_request() noexcept { return take(pending_.probe); }
+  bool take_echo_request() noexcept { return take(pending_.echo); }
+  bool take_timeout_request() noexcept { return take(pending_.timeout); }
+  // Call this for each throttled fragment. Delays the next one by the throttle's gap.
+  void pace(Throttle& throttle, std::uint64_t now_ns) noexcept {
+    throttle.sent(pacing_.next_ns, now_ns);
+  }
+  // Returns whether the next fragment must still wait. If so, next_ns() includes the wait's end.
+  bool wait_for_pacing(std::uint64_t now_ns) noexcept {
+    pacing_.is_waiting = now_ns < pacing_.next_ns;
+    return pacing_.is_waiting;
+  }
 
   // Returns who has sent the latest frame, or null if that frame was plaintext.
-  const std::shared_ptr<const Caller>& identity() const noexcept { return identity_; }
+  const std::shared_ptr<const PeerIdentity>& identity() const noexcept { return identity_; }
   // Returns the number that identifies the peer's process, or 0 before its first frame.
   std::uint64_t incarnation() const noexcept { return incarnation_; }
   // Returns true if this replaces an earlier process, whose packets and features are forgotten.
@@ -65,7 +77,7 @@ class Peer {
   // Returns when the latest frame arrived, or else when the peer was added.
   std::uint64_t heard_ns() const noexcept { return heard_ns_; }
   // Call this for each frame from the peer's current process.
-  void note_frame(const Caller* identity, std::uint64_t now_ns) {
+  void note_frame(const PeerIdentity* identity, std::uint64_t now_ns) {
     heard_ns_ = now_ns;
     missing_ns_ = 0;
     echoes_ = 0;
@@ -83,6 +95,12 @@ class Peer {
   bool knows_features() const noexcept { return knows_features_; }
   // `feature` is an agent_feature.
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
+  // Returns the frame flags without those that the peer's current process does not understand. The
+  // peer may have restarted with an older release since a message was queued.
+  std::uint8_t supported_flags(std::uint8_t flags) const noexcept {
+    return supports(agent_feature::kRuns) ? flags
+                                          : static_cast<std::uint8_t>(flags & ~frame_flag::kAgain);
+  }
   // Returns the largest datagram between the peer and its router, or 0 without jumbo frames.
   std::uint32_t jumbo_bytes() const noexcept {
     return (features_ >> agent_feature::kJumboShift & 0xff) * agent_feature::kJumboUnit;
@@ -147,15 +165,32 @@ class Peer {
   void note_own_restart();
 
  private:
+  // The control frames that wait to be sent to the peer.
+  struct Pending {
+    bool probe = false;    // asks the peer's library for an acknowledgement
+    bool echo = false;     // asks for an echo, which programs without this library also send
+    bool timeout = false;  // announces requested_timeout_s()
+  };
+  // Spaces out the fragments to the peer.
+  struct Pacing {
+    std::uint64_t next_ns = 0;  // No fragment is sent before this time.
+    bool is_waiting = false;    // The peer's timer must fire at that time.
+  };
+
+  // What readers see in place of an extension that has not been created.
   template <class State>
-  [[gnu::noinline, gnu::cold]] State& add_extension() const {
+  static constexpr State kInitial{};
+
+  static bool take(bool& request) noexcept { return request && std::exchange(request, false); }
+  template <class State>
+  [[gnu::noinline, gnu::cold]] State& add_extension() {
     extensions_[State::kSlot] = std::make_unique<State>();
     return static_cast<State&>(*extensions_[State::kSlot]);
   }
 
   Id id_;
-  std::shared_ptr<const Caller> identity_;
-  mutable std::array<std::unique_ptr<PeerExtension>, PeerExtension::kSlotCount> extensions_;
+  std::shared_ptr<const PeerIdentity> identity_;
+  std::array<std::unique_ptr<PeerExtension>, PeerExtension::kSlotCount> extensions_;
   std::uint64_t incarnation_ = 0;
   std::uint64_t heard_ns_;
   std::uint64_t missing_ns_ = 0;

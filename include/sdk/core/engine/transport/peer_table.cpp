@@ -41,7 +41,7 @@ bool PeerTable::remove_if_idle(Peer& peer, std::uint64_t now_ns) {
   return true;
 }
 
-std::vector<Peer*> PeerTable::all() const {
+std::vector<Peer*> PeerTable::all() {
   std::vector<Peer*> peers;
   peers.reserve(peers_.size());
   for (const auto& [id, peer] : peers_)

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <memory>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "sdk/core/engine/common/options.hpp"
@@ -19,7 +20,10 @@ class PeerTable {
   PeerTable(const EngineInputs& inputs, MemoryBudget& memory) : inputs_(inputs), memory_(memory) {}
 
   // Returns null if the agent is not known.
-  [[gnu::always_inline]] Peer* find(const Id& id) const {
+  [[gnu::always_inline]] Peer* find(const Id& id) {
+    return const_cast<Peer*>(std::as_const(*this).find(id));
+  }
+  [[gnu::always_inline]] const Peer* find(const Id& id) const {
     return last_found_ != nullptr && last_found_->id() == id ? last_found_ : look_up(id);
   }
   // Returns null if the agent is new and EngineOptions::max_peers is reached.
@@ -29,16 +33,23 @@ class PeerTable {
   bool remove_if_idle(Peer& peer, std::uint64_t now_ns);
   std::size_t size() const noexcept { return peers_.size(); }
   // Returns a snapshot, which stays valid while peers are added.
-  std::vector<Peer*> all() const;
+  std::vector<Peer*> all();
+  // Visits every peer. The action must not add or remove peers.
+  template <class Action>
+  void for_each(const Action& action) {
+    for (const auto& [id, peer] : peers_)
+      action(*peer);
+  }
   template <class Predicate>
   bool any_of(const Predicate& matches) const {
-    return std::ranges::any_of(peers_, [&](const auto& one) { return matches(*one.second); });
+    return std::ranges::any_of(
+        peers_, [&](const auto& one) { return matches(std::as_const(*one.second)); });
   }
 
   // Queues the peer for a turn to send, after which its timer is set again.
   void schedule(Peer& peer);
   // Returns the peer whose turn it is, or null.
-  Peer* current() const noexcept { return ready_.empty() ? nullptr : ready_.front(); }
+  Peer* current() noexcept { return ready_.empty() ? nullptr : ready_.front(); }
   // Counts a datagram to current(), which moves to the back of the queue after enough bytes.
   void count_datagram(const Datagram& sent) {
     if (ready_.size() > 1 && current()->sender().ends_turn(sent.head_bytes + sent.body.size()))

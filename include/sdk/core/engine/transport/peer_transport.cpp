@@ -28,7 +28,7 @@ PeerTransport::PeerTransport(EngineInputs& inputs, MemoryBudget& memory, Counter
 void PeerTransport::probe(const Id& agent, std::uint64_t now_ns) {
   Peer* peer = peers_.find_or_add(agent, now_ns);
   if (peer == nullptr) return;
-  peer->pending().probe = true;
+  peer->request_probe();
   peers_.schedule(*peer);
 }
 
@@ -49,31 +49,30 @@ void PeerTransport::repeat_all() {
 }
 
 void PeerTransport::flush_acknowledgements() {
-  for (Peer* peer : peers_.all()) {
-    if (peer->acks().next_ns() == kNever) continue;
-    peer->acks().send_now();
-    peers_.schedule(*peer);
-  }
+  peers_.for_each([this](Peer& peer) {
+    if (peer.acks().next_ns() == kNever) return;
+    peer.acks().send_now();
+    peers_.schedule(peer);
+  });
 }
 
 bool PeerTransport::advance(Peer& peer, std::uint64_t now_ns) {
   peer.acks().advance(now_ns);
   if (!peer.sender().advance(now_ns)) return false;
   ++tally_.protocol().timeouts;
-  peer.pending().echo = peer.incarnation() == 0 && peer.sender().path().tries() >= 3;
+  peer.set_echo_request(peer.incarnation() == 0 && peer.sender().path().tries() >= 3);
   return true;
 }
 
 std::vector<std::uint64_t> PeerTransport::drop_followups(Peer& peer) {
   std::vector<std::uint64_t> in_parts;
-  for (std::size_t i = peer.sender().messages().size(); i-- > 0;) {
-    Outgoing* message = peer.sender().messages()[i].get();
-    if (message->source != nullptr) continue;
+  peer.sender().remove_if([&](const Outgoing& message) {
+    if (message.source != nullptr) return false;
     constexpr std::uint8_t kEnd = frame_flag::kReply | frame_flag::kLastPart;
-    if ((message->flags & kEnd) == kEnd) tally_.lose(Counter::kDroppedReply);
-    if (message->is_own_part()) in_parts.push_back(message->transfer);
-    peer.sender().remove(message);
-  }
+    if ((message.flags & kEnd) == kEnd) tally_.lose(Counter::kDroppedReply);
+    if (message.is_own_part()) in_parts.push_back(message.transfer);
+    return true;
+  });
   return in_parts;
 }
 
@@ -86,8 +85,8 @@ void PeerTransport::note_timer(std::uint64_t due_ns, std::uint64_t now_ns) noexc
 
 // ---- Receiving.
 
-Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame, bool expects_list,
-                                  std::uint64_t now_ns) {
+Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame,
+                                  FirstFrameRules rules, std::uint64_t now_ns) {
   Peer* peer = peers_.find(envelope.source);
   const std::uint64_t incarnation = frame.incarnation.get();
   const bool is_older = incarnation == 0 || (peer != nullptr && incarnation < peer->incarnation());
@@ -98,14 +97,11 @@ Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame, 
   if (is_older || (is_late && !is_answer)) {
     ++tally_.protocol().stale;
     if (is_older && !is_late && incarnation != 0) refuse_older(*peer, frame, now_ns);
-    if (!is_older && (frame.packet.get() != 0 ||
-                      (frame.kind() == FrameKind::kOffer && names_receiver(envelope))))
+    if (!is_older && rules.reports_clock)
       refusals_.refuse(envelope.source, frame, RefuseReason::kClock);
     return nullptr;
   }
-  if (peer != nullptr) return peer;
-  const bool is_list = frame.kind() == FrameKind::kAtWork;
-  if (frame.kind() == FrameKind::kAck || (is_list && !expects_list)) return nullptr;
+  if (peer != nullptr || !rules.adds_peer) return peer;
   return peers_.find_or_add(envelope.source, now_ns);
 }
 
@@ -132,11 +128,6 @@ Outgoing* PeerTransport::take_refusal(Peer& peer, const Frame& frame, std::uint6
     return nullptr;
   }
   sender.hold(*message, limits::busy_wait_ns(sender.path().tries()), now_ns);
-  // The peer had begun nothing of the message, and now refuses all earlier packets, too.
-  if (frame.size.get() == kAtWorkSize && frame.offset.get() == message->last_packet) {
-    message->denied = message->sent;
-    message->packets = {};
-  }
   return message;
 }
 
@@ -181,12 +172,6 @@ bool PeerTransport::is_stale(const Envelope& envelope, std::uint64_t now_ns) con
   const std::uint64_t clock_ns = now_ns + inputs_.options.epoch_ns;
   const std::uint64_t sent_ns = envelope.timestamp_ns.get();
   return std::max(clock_ns, sent_ns) - std::min(clock_ns, sent_ns) > kOldestNs;
-}
-
-void PeerTransport::refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns) {
-  if (names_receiver(offer.envelope) && is_stale(offer.envelope, now_ns)) {
-    refusals_.refuse(offer.envelope.source, offer.frame, RefuseReason::kClock);
-  }
 }
 
 bool PeerTransport::refuse_earlier(const Id& from, const Frame& frame) {

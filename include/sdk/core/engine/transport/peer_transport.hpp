@@ -32,6 +32,12 @@ constexpr bool is_unroutable(NoticeReason reason) noexcept {
   return reason == NoticeReason::kUnknownDestination || reason == NoticeReason::kUnreachable;
 }
 
+// How PeerTransport::admit_sender() treats a frame from an unknown process.
+struct FirstFrameRules {
+  bool adds_peer = false;      // An unknown agent becomes a peer. Otherwise its frame is ignored.
+  bool reports_clock = false;  // A stale timestamp is answered with the refusal kClock.
+};
+
 class PeerTransport {
  public:
   // The transport updates the incarnation, the features and the encryption mode in `inputs`.
@@ -43,6 +49,7 @@ class PeerTransport {
   Refusals& refusals() noexcept { return refusals_; }
   DatagramLimit& size_limit() noexcept { return size_limit_; }
   Throttle& throttle() noexcept { return throttle_; }
+  bool is_rate_limited() const noexcept { return throttle_.is_on(); }
   const Interruptions& interruptions() const noexcept { return interruptions_; }
 
   // Asks an agent for an acknowledgement, which also states its features.
@@ -64,7 +71,7 @@ class PeerTransport {
 
   // Checks a frame from an unknown process. Returns its peer, or null if the frame is to be
   // ignored. `expects_list` allows a list of open requests as an agent's first frame.
-  Peer* admit_sender(const Envelope& envelope, const Frame& frame, bool expects_list,
+  Peer* admit_sender(const Envelope& envelope, const Frame& frame, FirstFrameRules rules,
                      std::uint64_t now_ns);
   // Reads the features that a frame states, or asks for them if they are needed.
   void take_features(Peer& peer, const Frame& frame) const noexcept {
@@ -74,8 +81,7 @@ class PeerTransport {
       peer.take_features(frame.extra.get());
     } else if (!peer.knows_features() && inputs_.options.compresses &&
                frame.kind() == FrameKind::kPiece) {
-      peer.pending().probe =
-          true;  // A quick reply has replaced the acknowledgement with the features.
+      peer.request_probe();  // A quick reply has replaced the acknowledgement with the features.
     }
   }
   // Reads the acknowledgement in a frame that names this agent's process, and appends the messages
@@ -95,8 +101,6 @@ class PeerTransport {
 
   // Returns whether the datagram's timestamp is so far off that it may be a replay.
   bool is_stale(const Envelope& envelope, std::uint64_t now_ns) const noexcept;
-  // Rejects a stale offer to this agent's name.
-  void refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns);
   // Refuses a frame that was sent to another process of this agent. Returns whether it did.
   bool refuse_earlier(const Id& from, const Frame& frame);
   // Returns whether a frame for which is_superseded() holds names a plausible later process.

@@ -51,7 +51,7 @@ inline bool is_valid_fragment(const Received& in, const Frame& frame) noexcept {
 class Reassembler {
  public:
   // `identity` is the peer's current identity, which is copied into each new message.
-  Reassembler(MemoryBudget& memory, const std::shared_ptr<const Caller>& identity) noexcept
+  Reassembler(MemoryBudget& memory, const std::shared_ptr<const PeerIdentity>& identity) noexcept
       : memory_(memory), identity_(identity) {}
 
   // Adds a fragment. `has_room()` decides whether a new message may begin. With `rejects_mixed`, a
@@ -131,7 +131,7 @@ class Reassembler {
   RefuseReason decompress(MessagePtr& message);
 
   MemoryBudget& memory_;
-  const std::shared_ptr<const Caller>& identity_;
+  const std::shared_ptr<const PeerIdentity>& identity_;
   std::vector<Incoming> partial_;
   std::array<TransferWindow, 2> finished_;
   std::vector<std::uint64_t> abandoned_;

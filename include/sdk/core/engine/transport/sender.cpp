@@ -255,10 +255,10 @@ void Sender::note_loss(std::uint32_t packet, const Sent& sent) {
 
 // Learns from losses that prove false, and restores the window if all of them do.
 void Sender::clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns) {
-  const std::uint64_t doubt_ns = 100 * kNsPerMs + 3 * path_.round_trip_ns();
+  const std::uint64_t late_ns = 100 * kNsPerMs + 3 * path_.round_trip_ns();
   std::erase_if(suspects_, [&](const Suspect& suspect) {
     const std::uint32_t age = next - 1 - suspect.packet;
-    if (now_ns > suspect.sent_ns + doubt_ns) {
+    if (now_ns > suspect.sent_ns + late_ns) {
       may_undo_ = false;
       path_.really_lost();
       return true;
@@ -407,7 +407,7 @@ Outgoing* Sender::deny(std::uint32_t packet, bool congested) {
     ++message->denied;
   }
   if (sent != nullptr) lose(*sent);
-  if (message->doubt_ns != kNever) begin_again_if_missing(*message);
+  if (message->proof_due_ns != kNever) begin_again_if_missing(*message);
   forget_settled();
   return message;
 }
@@ -508,7 +508,7 @@ void Sender::repeat_all() {
   forget_settled();
 }
 
-Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t doubt_ns) {
+Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t proof_due_ns) {
   Arrived old;
   for (std::size_t i = messages_.size(); i-- > 0;) {
     Outgoing& message = *messages_[i];
@@ -526,7 +526,7 @@ Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t doubt_ns)
       if (log_[k].message == &message) settle(log_[k]);
     forget_probed(message);
     message.lost.clear();
-    message.doubt_ns = doubt_ns;
+    message.proof_due_ns = proof_due_ns;
     begin_again_if_missing(message);
   }
   forget_settled();
@@ -536,7 +536,7 @@ Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t doubt_ns)
 void Sender::begin_again_if_missing(Outgoing& message) {
   const bool lacks_piece = message.denied != 0 && message.first_repeat == 0;  // it had no copy
   if (!lacks_piece && !message.is_certainly_missing()) return;
-  message.doubt_ns = kNever;
+  message.proof_due_ns = kNever;
   message.next = message.sent = message.denied = message.first_repeat = message.follows = 0;
   message.packets = {};
   queue(message);

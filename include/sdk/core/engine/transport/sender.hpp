@@ -81,6 +81,20 @@ struct Outgoing : InBlock {
     return !begun || next < payload.size() || denied == sent;
   }
 
+  // Returns whether only other messages hold this one up: nothing of it is in flight or paused.
+  bool is_waiting_for_turn() const noexcept { return in_flight == 0 && hold_ns == 0; }
+  // Returns when a fragment was last acknowledged, or 0 if none was.
+  std::uint64_t acknowledged_ns() const noexcept { return heard_ns; }
+  // Returns whether any bytes were sent twice; with a `packet`, in that packet or an earlier one.
+  bool was_resent() const noexcept { return first_repeat != 0; }
+  bool was_resent_by(std::uint32_t packet) const noexcept {
+    return was_resent() && packets_between(first_repeat, packet) >= 0;
+  }
+  // After Sender::restart(), a message may wait for proof that no process has received it. These
+  // return whether it does, and until when (otherwise kNever).
+  bool awaits_proof() const noexcept { return proof_due_ns != kNever; }
+  std::uint64_t proof_deadline_ns() const noexcept { return proof_due_ns; }
+
   static constexpr std::size_t kTracked = 16;
 
   // The members below are for use by the Sender only.
@@ -94,13 +108,13 @@ struct Outgoing : InBlock {
   std::uint32_t denied = 0;                       // packets that certainly did not arrive
   std::uint32_t first_packet = 0;
   std::uint32_t last_packet = 0;
-  std::uint32_t follows = 0;        // the packet whose datagram had the first one; 0: none
-  std::uint32_t first_repeat = 0;   // the first packet with bytes that were sent before; 0: none
-  std::uint64_t heard_ns = 0;       // when a piece was last acknowledged; 0: none yet
-  std::uint64_t hold_ns = 0;        // nothing is sent before this time
-  std::uint64_t doubt_ns = kNever;  // when it stops waiting for refusals: see Sender::restart()
-  std::uint16_t passed = 0;         // by more urgent messages, while it had no number
-  std::uint8_t holds = 0;           // calls of hold_longer()
+  std::uint32_t follows = 0;       // the packet whose datagram had the first one; 0: none
+  std::uint32_t first_repeat = 0;  // the first packet with bytes that were sent before; 0: none
+  std::uint64_t heard_ns = 0;      // when a piece was last acknowledged; 0: none yet
+  std::uint64_t hold_ns = 0;       // nothing is sent before this time
+  std::uint64_t proof_due_ns = kNever;  // see proof_deadline_ns()
+  std::uint16_t passed = 0;             // by more urgent messages, while it had no number
+  std::uint8_t holds = 0;               // calls of hold_longer()
   bool begun = false;
   bool queued = false;  // for a turn, or behind the leader of its lane
   bool is_leader = false;
@@ -125,6 +139,13 @@ class Sender {
   void add(std::unique_ptr<Outgoing> message);
   // Removes a message, so that it can be destroyed.
   std::unique_ptr<Outgoing> remove(Outgoing* message);
+  // Destroys the messages that match. The predicate sees each message once.
+  template <class Predicate>
+  void remove_if(const Predicate& matches) {
+    // remove() fills the gap with the last message, which this loop has already seen.
+    for (std::size_t i = messages_.size(); i-- > 0;)
+      if (matches(std::as_const(*messages_[i]))) remove(messages_[i].get());
+  }
 
   // The next piece of at most `most` bytes, or nullopt if there is none or the window is full.
   std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns);
@@ -153,6 +174,13 @@ class Sender {
   // Call this when a router or the other agent has reported that this packet was not delivered. The
   // packet is sent again. Returns its message, or nullptr if the message has ended.
   Outgoing* deny(std::uint32_t packet, bool congested);
+  // Call this when the receiver has kept no packet of the message up to this one. If none was sent
+  // after it, the message then counts as certainly missing.
+  static void deny_through(Outgoing& message, std::uint32_t packet) noexcept {
+    if (packet != message.last_packet) return;
+    message.denied = message.sent;
+    message.packets = {};
+  }
   // Sends nothing more of this message for `wait_ns`.
   void hold(Outgoing& message, std::uint64_t wait_ns, std::uint64_t now_ns);
   // Like hold(), but waits longer each time.
@@ -172,8 +200,8 @@ class Sender {
   // which the program may have received packets before the restart. `first_new`: the first packet
   // received after the restart. The earlier program may still run and get later packets, so each
   // other message is sent again only when deny() has shown that no program has all of it. Until
-  // then it has this `doubt_ns`, at which its call must end.
-  Arrived restart(std::uint32_t first_new, std::uint64_t doubt_ns);
+  // then it has this `proof_due_ns`, at which its call must end.
+  Arrived restart(std::uint32_t first_new, std::uint64_t proof_due_ns);
 
   Path& path() noexcept { return path_; }
   const Path& path() const noexcept { return path_; }
