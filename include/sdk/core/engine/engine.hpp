@@ -35,25 +35,32 @@ class Engine {
   }
   // Like submit(), for a post that must be encrypted.
   void submit_post(CallOptions&& options, std::uint64_t now_ns);
+  // Returns a plaintext post, which the user of the engine sends itself.
   Datagram post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
                 const PostOptions& options = {}) {
     return caller_.posts().post(to, payload, type, now_ns, options);
   }
+  // Supplies the id of a call's expression, or fails the call. Returns false if it no longer waits.
   bool resolved(std::uint64_t call, const Result<Id>& id, std::uint64_t now_ns) {
     return caller_.calls().resolved(call, id, now_ns);
   }
+  // Remembers how the program has written a destination, so that errors can quote it.
   void note_name(const Id& destination, std::string_view text) {
     caller_.errors().note_name(destination, text);
   }
   bool is_open(std::uint64_t call) const noexcept { return caller_.calls().find(call) != nullptr; }
   void cancel(std::uint64_t call, std::uint64_t now_ns) { caller_.calls().cancel(call, now_ns); }
+  // While a denial is set, open and new calls fail with it at once.
   void set_denial(std::optional<Failure> denial, std::uint64_t now_ns) {
     caller_.calls().set_denial(std::move(denial), now_ns);
   }
+  // Adds a chunk to a call that was submitted with SLUICE_MORE.
   ReplyOutcome write(std::uint64_t call, Payload& part, std::uint32_t flags, std::uint64_t now_ns) {
     return caller_.calls().write(call, part, flags, now_ns);
   }
+  // Returns false if write() would return kFull.
   bool takes_part(std::uint64_t call) const noexcept { return caller_.calls().is_writable(call); }
+  // Returns whether the stream's first chunk has reached an agent that accepts compressed ones.
   bool may_compress_chunks(std::uint64_t call) const noexcept {
     return caller_.calls().may_compress_chunks(call);
   }
@@ -68,48 +75,64 @@ class Engine {
   // Serving. Call set_time() before reply() and done(), so that handlers are timed correctly.
   void set_time(std::uint64_t now_ns) noexcept { inputs_.now_ns = now_ns; }
   Access& access() noexcept { return access_; }
+  // Sets how many messages to the capability are handled at a time; see Admission::limit().
   void limit(std::uint64_t capability, std::uint32_t count) {
     server_.admission().limit(capability, count, inputs_.now_ns);
   }
+  // While this is set, the program gets no messages, and requests go to other replicas.
   void set_stalled(bool is_stalled) noexcept { server_.admission().set_stalled(is_stalled); }
+  // Sends a reply, a chunk of it, or an error, depending on the sluice_flag values.
   ReplyOutcome reply(std::uint64_t request, Payload& payload, std::uint32_t flags,
                      std::uint16_t code = 0) {
     return server_.handlers().reply(request, payload, flags, code);
   }
+  // Frees the slot of a one-way message or a cancelled request whose handler has ended.
   void done(Message& message, bool has_failed, std::uint16_t code = 0) {
     server_.handlers().done(message, has_failed, code);
   }
+  // Ends a fetched request or post whose deadline has passed, and returns whether it did.
   bool drop_if_late(Message& message, std::uint64_t now_ns) {
     return server_.handlers().drop_if_late(message, now_ns);
   }
+  // Returns an unstarted request to its sender, if may_turn_back() allows that.
   bool turn_back(std::uint64_t request) { return server_.handlers().turn_back(request); }
   bool may_turn_back(std::uint64_t request) const noexcept {
     return server_.handlers().may_turn_back(request);
   }
+  // Ends a request whose handler has vanished with its program. The caller loses contact.
   void give_up(std::uint64_t request, std::string_view why) {
     server_.handlers().give_up(request, why);
   }
+  // Returns how many accepted messages are unfetched, unanswered, or still occupy a slot.
   std::size_t waiting() const noexcept { return server_.handlers().waiting(); }
+  // Returns the value of the agent's load reports, from 0 (idle) to 255 (stalled).
   std::uint8_t busy(std::uint64_t now_ns) noexcept { return server_.handlers().busy(now_ns); }
   void visit_new_messages(const Admission::Visitor& visit) {
     server_.handlers().visit_new_messages(visit);
   }
+  // Returns whether the request is unanswered, and its caller still waits.
   bool is_awaited(std::uint64_t request) const noexcept {
     return server_.requests().is_awaited(request);
   }
+  // Returns whether a writer to which reply() has returned kFull should try again.
   bool has_room(std::uint64_t request) const noexcept {
     return server_.requests().has_room(request);
   }
+  // Returns whether the request's caller accepts a compressed reply.
   bool expands(std::uint64_t request) const noexcept {
     return server_.requests().may_compress(request);
   }
+  // Frees the slot that a cancelled request has kept; see EngineOptions::holds_cancelled_slots.
   void release_slot(std::uint64_t request) { server_.requests().release_slot(request); }
+  // Takes the next chunk of a streamed request. With `notifies`, an event follows kNone.
   ReadOutcome read(std::uint64_t request, MessagePtr& part, bool notifies) {
     return server_.streams().read(request, part, notifies);
   }
+  // Returns false if read() would return kNone.
   bool is_readable(std::uint64_t request) const noexcept {
     return server_.streams().is_readable(request);
   }
+  // Takes back a stream's first chunk, in order to deliver the stream as one message.
   bool join(MessagePtr& first) { return server_.streams().join(first); }
 
   // Shutdown, and passing the agent's name to a successor.
@@ -145,6 +168,7 @@ class Engine {
 
   // The network. Handles a received datagram, and returns false if it is not for the engine.
   bool input(Bytes datagram, std::uint64_t now_ns);
+  // Refuses a message that cannot be decrypted, or handles such a refusal from another agent.
   bool take_unreadable(Bytes datagram, std::uint64_t now_ns) {
     return demultiplexer_.take_unreadable(datagram, now_ns);
   }
@@ -154,7 +178,9 @@ class Engine {
   void advance(std::uint64_t now_ns);
   // Resends everything unacknowledged. Call this after a change of the router.
   void repeat_all(std::uint64_t now_ns);
+  // Returns whether anything has depended on the router's terms since the last call.
   bool needs_terms() noexcept { return transport_.writer().take_terms_request(); }
+  // Asks an agent for an acknowledgement, which also states its features.
   void probe(const Id& agent, std::uint64_t now_ns) { transport_.probe(agent, now_ns); }
   // The driver and the encryption layer build and refuse frames through this.
   TransportControl transport() noexcept { return TransportControl(transport_); }
@@ -169,9 +195,11 @@ class Engine {
 
   // Encryption. Like input(), for frames that the encryption layer has decrypted or let pass.
   void take_judged(const Received& in, std::uint64_t now_ns);
+  // Notes a handshake that answers an offer. Returns whether its sender or that offer is known.
   bool note_hello(const Id& from, std::uint64_t offer, const char* problem) {
     return caller_.selector().note_hello(from, offer, problem);
   }
+  // Rejects a plaintext answer to an offer, because encryption is required.
   void take_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns) {
     caller_.selector().take_clear_answer(from, frame, now_ns);
   }

@@ -14,8 +14,13 @@ class NestedCalls final : public ChildCalls {
   explicit NestedCalls(Calls& calls) noexcept : calls_(calls) {}
 
   // Submits a call whose CallOptions::parent names one of these requests, or one that has ended.
+  // Returns the call's id. The parent's priority and trace are only defaults. Only a call that
+  // wants a reply gets the parent's deadline and is cancelled with it, at once if the parent has
+  // ended.
   std::uint64_t submit(Requests& requests, CallOptions&& options, std::uint64_t now_ns);
+  // Returns false if the call has ended.
   bool is_open(std::uint64_t call) const noexcept override;
+  // Makes the call's timer cancel it, or gives the call its own deadline back.
   void release(std::uint64_t call, bool cancels) override;
 
  private:

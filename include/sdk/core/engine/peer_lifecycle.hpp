@@ -14,9 +14,12 @@ class PeerLifecycle {
   PeerLifecycle(PeerTransport& transport, CallerSide& caller, ServerSide& server)
       : transport_(transport), caller_(caller), server_(server) {}
 
-  // Handles the expiry of the peer's timer. This destroys a peer that has been idle for long.
+  // Runs the peer's timers for retransmission, liveness, waiting records and reassembly. If the
+  // peer is unresponsive, this drops the replies and chunks to it, fails those uploads, and cancels
+  // its requests. Finally it schedules the peer, or destroys one that has been idle for long.
   void advance(Peer& peer, std::uint64_t now_ns);
-  // Ends the transfers with the peer's previous process. `frame` is the new process's first one.
+  // Delivers the waiting records of the peer's previous process, forgets what that process has
+  // said, and calls end_transfers(). `frame` is the new process's first one.
   void take_restart(Peer& peer, const Frame& frame, std::uint64_t now_ns);
   // Takes an incarnation later than `known`, because peers know a later process with this agent's
   // name. To them this is a restart, so it ends what they will forget. Returns false if the last
@@ -24,7 +27,9 @@ class PeerLifecycle {
   bool renew_incarnation(std::uint64_t known, std::uint64_t now_ns);
 
  private:
-  // Ends all messages in both directions, except those first sent in packet `first_new` or later.
+  // Drops the peer's incomplete messages and unsent accept frames, cancels its requests, and
+  // retries or fails the calls to it with the text `why`. Messages that were first sent in packet
+  // `first_new` or later can go to the new process.
   void end_transfers(Peer& peer, std::uint32_t first_new, const char* why, std::uint64_t now_ns);
 
   PeerTransport& transport_;

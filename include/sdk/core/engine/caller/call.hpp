@@ -21,7 +21,7 @@ namespace sluice::agentlib {
 // The chunks of a streamed request after its first one.
 struct Upload {
   Fifo<std::unique_ptr<Outgoing>> waiting;  // They wait until the first chunk has arrived.
-  std::uint32_t next_part = 1;
+  std::uint32_t next_part = 1;              // the number of the next chunk that the program writes
   // The number and size of the unacknowledged chunks, including those that wait.
   std::uint32_t parts_on_way = 0;
   std::uint64_t bytes_on_way = 0;
@@ -36,7 +36,9 @@ struct Starting {};
 struct Resolving {};
 // A call to one agent waits for first contact, for the agent's features, or for its next process.
 struct Connecting : Offer {
-  std::uint64_t first_contact = 0;  // orders the calls that need no acceptance; otherwise 0
+  // Attempts::order if any contact with the agent lets the call go, in that order. It is 0 if the
+  // agent must accept this call's offer.
+  std::uint64_t first_contact = 0;
 };
 // The receiver accepts only whole messages, so the call waits for the program's last chunk.
 struct Buffering {};
@@ -45,26 +47,35 @@ struct Buffering {};
 struct Receiver {
   Peer* peer = nullptr;
   std::uint64_t transfer = 0;  // is 0 until the first piece is sent
-  std::uint64_t heard_ns = 0;  // is 0 until the receiver shows that it has some of the message
+  // The receiver's latest sign of life for this call: an acknowledgement, a reply fragment or a
+  // list of open requests. It is 0 until the receiver has some of the message.
+  std::uint64_t heard_ns = 0;
 };
+// The transport is sending the message or its first chunk, which is not fully acknowledged yet.
 struct Sending : Receiver {
-  Outgoing* message = nullptr;  // is null only while the call leaves this state
-  std::uint32_t offers = 0;     // how many offers preceded the receiver's acceptance
+  // The peer's Sender owns it. It is null only while the call leaves this state.
+  Outgoing* message = nullptr;
+  std::uint32_t offers = 0;  // how many offers preceded the receiver's acceptance
 };
 // The receiver has the message or its first chunk. Further chunks are sent in this state.
 struct AwaitingReply : Receiver {
-  PartsIn reply = {};
+  PartsIn reply = {};  // the chunks of the reply that wait to be ordered or joined
 };
 
 // What a call has learned in its attempts. This decides about further attempts, and explains its
 // failure.
 struct Attempts {
-  std::uint64_t order = 0;       // numbers the agent's calls in the order of submission
-  std::uint64_t first_ns = 0;    // determines the call's place in the queues of replicas
-  std::uint64_t started_ns = 0;  // when the current attempt began
+  std::uint64_t order = 0;  // numbers the agent's calls in the order of submission
+  // The time of submission. It determines the call's latency, and its place in replicas' queues.
+  std::uint64_t first_ns = 0;
+  // When the current wait for acceptance began. It starts again with each attempt, when the message
+  // is handed to the transport, and when a replica answers that its handlers are occupied.
+  std::uint64_t started_ns = 0;
   std::uint64_t queued_ns = 0;   // Until then, the latest piece waited behind other messages.
-  std::uint64_t missing_ns = 0;  // is 0 until a router reports that it cannot deliver the call
-  std::uint32_t rejections = 0;  // Each one lengthens the back-off and changes the routing key.
+  std::uint64_t missing_ns = 0;  // since when routers find no route to the receiver, or 0
+  // Counts busy and unauthorised answers, returns and retries. Each one lengthens the back-off, and
+  // changes the routing key so that another replica is tried.
+  std::uint32_t rejections = 0;
   std::uint32_t free_rejections = 0;          // This many do not count against the retry limit.
   NoticeReason notice = NoticeReason::kNone;  // the latest report of a router
   bool was_busy = false;                      // The latest agent had no capacity.
@@ -80,14 +91,18 @@ struct Call final : MessageSource, Timed, InBlock {
                AwaitingReply>
       state;
   Attempts attempts;
-  Run run;
-  std::unique_ptr<Upload> upload;          // is null unless the request is a stream
-  std::uint64_t own_deadline_ns = kNever;  // the deadline before the parent's was applied
-  std::uint64_t collector = 0;             // the call to all replicas that gets the events, or 0
-  std::uint32_t unread_parts = 0;          // the reply's chunks that the program has not fetched
-  bool has_parts = false;                  // Chunks of the reply have gone to the program.
+  Run run;  // how many more requests may follow this one to its replica without an offer
+  std::unique_ptr<Upload> upload;  // is null unless the request is a stream
+  // The deadline before the parent's was applied. For a post to all replicas, it is the deadline of
+  // the child calls.
+  std::uint64_t own_deadline_ns = kNever;
+  std::uint64_t collector = 0;     // the call to all replicas that gets the events, or 0
+  std::uint32_t unread_parts = 0;  // the reply's chunks that the program has not fetched
+  bool has_parts = false;          // Chunks of the reply have gone to the program.
+  // The call was submitted with SLUICE_REPEATABLE, so a failure stays retryable after delivery. The
+  // flag itself is cleared for streams and calls by name.
   bool is_idempotent = false;
-  bool is_orphan = false;  // Nobody waits for the parent request any more.
+  bool is_orphan = false;  // Nobody waits for the parent any more, so the timer cancels the call.
   bool is_queued = false;  // An offer waits in the OfferSender's queue.
 
   // Each of these returns null if the call is in another state.
@@ -116,12 +131,14 @@ struct Call final : MessageSource, Timed, InBlock {
   bool is() const noexcept {
     return std::holds_alternative<State>(state);
   }
+  // Returns Connecting::first_contact, or 0 in another state.
   std::uint64_t first_contact() const noexcept {
     return is<Connecting>() ? as<Connecting>()->first_contact : 0;
   }
   bool wants_reply() const noexcept { return has(SLUICE_ANSWER_WANTED); }
   // Returns whether the call waits for a free handler, rather than in the receiver's queue.
   bool takes_turns() const noexcept { return wants_reply() || upload; }
+  // Returns whether this is an unstreamed one-way message to a named agent's default handler.
   bool is_one_way_by_name() const noexcept {
     return !takes_turns() && !options.to.capability && !options.handler;
   }
@@ -134,6 +151,7 @@ struct Call final : MessageSource, Timed, InBlock {
     return given +
            (options.trace ? trace_option_bytes(*options.trace, kMaxOptionBytes - given) : 0);
   }
+  // Tests a sluice_flag of the options.
   bool has(std::uint32_t flag) const noexcept { return (options.flags & flag) != 0; }
   // Returns after how much silence the receiver counts as lost.
   std::uint64_t silence_ns() const noexcept {
@@ -145,9 +163,14 @@ struct Call final : MessageSource, Timed, InBlock {
   void report_progress() const {
     if (options.observer != nullptr) options.observer->on_progress(progress());
   }
+  // Derives the stage and the replica from the state. The stage is never kEnded.
   CallProgress progress() const noexcept;
 
+  // Adds the remaining time and the fields of ordered messages to a fragment, and removes the post
+  // flag in plaintext. It also updates Attempts::queued_ns. At the first fragment, it stores the
+  // transfer number and registers the call with the peer, so that replies find it.
   void complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) override;
+  // Writes the trace context, followed by CallOptions::header_option.
   void write_options(std::span<std::byte> to) const override;
 };
 

@@ -137,7 +137,6 @@ std::string CallErrors::why_missing(const Call& call) const {
               : "");
 }
 
-// Returns an empty text if no cause is known.
 std::string CallErrors::cause_of(const Call& call) const {
   const Interruptions& interruptions = transport_.interruptions();
   if (interruptions.resumed_ns > call.attempts.first_ns) {
@@ -173,7 +172,6 @@ std::string CallErrors::cause_of(const Call& call) const {
   return "a router has reported '" + std::string(to_string(call.attempts.notice)) + "'";
 }
 
-// Returns the destination in quotes, after a blank; empty if its text is not known.
 std::string CallErrors::name_of(const Call& call) const {
   if (!call.options.expression.empty()) return " '" + call.options.expression + "'";
   const auto found = names_.find(call.options.to.id);

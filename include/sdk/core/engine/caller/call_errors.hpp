@@ -19,7 +19,9 @@ class CallErrors {
 
   // Remembers how the program has written a destination, so that errors can quote it.
   void note_name(const Id& destination, std::string_view text);
-  // Returns the error of a call whose time has run out in its current state.
+  // Returns the error of a call whose time has run out in its current state. The reason is
+  // SLUICE_TIMEOUT, unless the call's history shows that the receiver is unreachable, busy or
+  // unable to encrypt.
   Failure timeout_of(const Call& call) const;
   // Returns the error that a refuse frame means for the call.
   Failure refusal_of(const Call& call, const Frame& refusal) const;
@@ -27,14 +29,21 @@ class CallErrors {
   std::string with_cause(const Call& call, std::string text) const;
 
  private:
-  // `why` is a denied_type.
+  // Returns the SLUICE_DENIED error for a denied_type: the call was plaintext, this agent's pass
+  // does not allow it, or the receiver does not list this caller.
   Failure denial_of(const Call& call, std::uint16_t why) const;
+  // Returns the end of the error text for an unknown destination: its name and, if that applies,
+  // that the chosen replica has disconnected or that this agent is the only one.
   std::string why_missing(const Call& call) const;
+  // Describes the likely cause of a timeout: a suspension of this process, a router outage, failed
+  // encryption, the MTU, a rate limit or a router's notice. The text is empty if none is known.
   std::string cause_of(const Call& call) const;
+  // Returns a space and the destination in quotes, or an empty text if its name is not known.
   std::string name_of(const Call& call) const;
 
   const EngineInputs& inputs_;
-  PeerTransport& transport_;
+  PeerTransport& transport_;  // is only read, for the interruptions and the datagram limit
+  // The texts from note_name(). The map is cleared when it has 10,000 entries.
   std::unordered_map<Id, std::string, IdHash> names_;
 };
 

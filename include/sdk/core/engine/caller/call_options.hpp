@@ -26,7 +26,8 @@ struct Target {
 
 // What a call does when its receiver cannot take it at the moment.
 struct RetryPolicy {
-  // The pause after a busy answer starts at 10 ms, and doubles at most this often (up to 6).
+  // The pause after a busy answer to an offer starts at 10 ms, and doubles at most this often (up
+  // to 6).
   std::uint32_t max_backoff_doublings = 6;
   // If false, a request that its receiver returns unstarted fails with Failure::is_released.
   bool resends_returned = true;
@@ -62,7 +63,9 @@ struct CallProgress {
 // Receives the progress events of a call. They are not queued, so they are never out of date.
 class CallObserver {
  public:
-  // Is called for every change, and sometimes without one. It must not call the engine.
+  // Is called for every change, and sometimes without one. It must not call the engine. It runs
+  // inside the engine's functions, including submit() before that returns the id, and cancel(). The
+  // observer must live until it has received kEnded, or the engine is destroyed.
   virtual void on_progress(const CallProgress& progress) = 0;
 
  protected:
@@ -80,6 +83,7 @@ struct CallOptions {
   Payload compressed;       // If set, receivers that can decompress get this instead.
   std::uint32_t flags = 0;  // a combination of sluice_flag values
   std::uint16_t type = 0;   // the program's own message type
+  // When the call fails, or a call to all replicas stops collecting.
   std::uint64_t deadline_ns = kNever;
   std::uint64_t conversation = 0;  // If not 0, this is the routing key that selects the replica.
   void* user = nullptr;            // is returned in the call's events
@@ -92,7 +96,7 @@ struct CallOptions {
   std::uint64_t wait_ns = 0;     // how long to wait for an absent receiver, or 0 for the default
   std::uint64_t silence_ns = 0;  // the idle timeout of both sides, or 0 for the default
   bool is_member = false;        // This agent offers the capability itself, which errors mention.
-  bool is_post = false;          // The call produces no events.
+  bool is_post = false;          // The call carries an encrypted post, and produces no events.
   // The name of `to` or `handler`, if that is a plain capability. A replica's pass must allow it.
   std::shared_ptr<const std::string> capability = nullptr;
   // The service of a named receiver, and the MCP tool. Both only label the call's statistics.
@@ -103,20 +107,27 @@ struct CallOptions {
   bool is_counted = true;         // If false, the call is left out of the statistics.
   bool has_fallback = false;      // The submitter will try another route if this one is unusable.
   Fifo<Event>* events = nullptr;  // If set, this queue gets the events.
-  // The receiver delivers this one-way message only after the earlier ones from this agent.
+  // The receiver delivers this one-way message only after the earlier ones from this agent. The
+  // message must go to a named agent, have type 0, and be neither a stream nor a post, because the
+  // ordering uses the frame's type and flags.
   bool is_ordered = false;
-  // An ordered payload can contain several messages, in the format of record_batch.hpp.
+  // The number of messages in the payload, at most 256. More than 1 requires `is_ordered`, the
+  // format of record_batch.hpp, and a receiver for which ReceiverQueue::keeps_order() holds.
   std::uint32_t batch_size = 1;
-  Bytes header_option = {};  // an encoded envelope option that travels with the first fragment
-  const RetryPolicy* retry = &kDefaultRetryPolicy;
-  CallObserver* observer = nullptr;
+  // An encoded envelope option that travels with the first fragment. Its size must be a multiple of
+  // kHeaderUnitBytes, and at most kMaxOptionBytes. The call must not be repeatable or go to all
+  // replicas, because offers and child calls do not carry the option.
+  Bytes header_option = {};
+  const RetryPolicy* retry = &kDefaultRetryPolicy;  // must not be null
+  CallObserver* observer = nullptr;                 // If set, it gets the call's progress events.
 };
 
 // Returns whether the preconditions of `is_ordered`, `batch_size` and `header_option` hold.
 // Submitting a call asserts this.
 bool is_consistent(const CallOptions& options) noexcept;
 
-// Returns the options that address an agent, "@ADDRESS" or "*ADDRESS".
+// Parses a destination: an agent's name or id, "@ADDRESS" for one replica, or "*ADDRESS" for all.
+// Returns options with `to`, and with the service, the capability or the unresolved expression.
 Result<CallOptions> options_for(std::string_view destination);
 
 // Returns organisation/namespace/service of an agent's name, or null for an id.

@@ -16,10 +16,14 @@ class CallRecovery {
       : transport_(transport), errors_(errors), offers_(offers), calls_(calls) {}
 
   // Handles the peer's refusal of a message or chunk. Returns false if it belongs to no open call.
+  // A busy answer goes to take_busy(). A denial or a refused chunk fails the call, and other
+  // reasons try another replica if that is safe.
   bool take_refusal(Peer& peer, const Outgoing& message, const Frame& frame, std::uint64_t now_ns);
 
   // These handle a router's notice about an undelivered datagram, whose envelope is `about`. It was
-  // an offer to a capability, an offer to a named agent, or a fragment.
+  // an offer to a capability, an offer to a named agent, or a fragment. Each finds the affected
+  // calls, and passes them to note_undelivered(). The first one also reports a rate limit to the
+  // transport, and notes that an undelivered direct offer cannot have run.
   void take_capability_notice(const Envelope& about, NoticeReason reason, std::uint64_t now_ns);
   void take_offer_notice(const Envelope& about, NoticeReason reason, std::uint64_t now_ns);
   void take_piece_notice(Peer& peer, const Outgoing& message, NoticeReason reason,
@@ -31,7 +35,9 @@ class CallRecovery {
   void fail_upload(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
 
   // Retries or fails the calls to a peer after a restart on either side. `first_new` is the first
-  // packet that the new process has received, and `why` is the error text.
+  // packet that the new process has received, and `why` is the error text. A message that may not
+  // have arrived first waits for proof of that, and then goes to the new process. In calls to all
+  // replicas, only this peer's reply fails.
   void take_restart(Peer& peer, std::uint32_t first_new, const char* why, std::uint64_t now_ns);
   // Retries or fails the calls that take_restart() has left waiting for proof of non-delivery.
   void end_uncertain(Peer& peer, const char* why, std::uint64_t now_ns);
@@ -39,14 +45,22 @@ class CallRecovery {
   void fail_fan_outs(const char* why, std::uint64_t now_ns);
 
  private:
+  // Handles a busy answer to the message, and reports the progress. By default the transport
+  // resends it after a pause. The call may instead wait for a successor, or fail as its RetryPolicy
+  // says. If the peer certainly lacks the message, it may try another replica or return to offers.
+  // Occupied handlers restart the accept timeout.
   void take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
-  // Makes a refused one-way call wait for the successor that the peer has announced.
+  // Marks the peer as moving, and restarts a refused one-way call, so that it waits for the
+  // announced successor. If the call is ordered, the ordered calls behind it restart too.
   void hold_for_successor(Peer& peer, const Call& refused, std::uint64_t now_ns);
+  // Stores a router's notice in the call, and acts on it. A missing receiver starts the wait for
+  // it, or makes a call that skipped its offer try again. A rejection by a tenant, a rule or the
+  // limit of replicas fails the call. An offer that the first router has dropped is repeated.
   void note_undelivered(Call& call, NoticeReason reason, std::uint64_t now_ns);
 
-  PeerTransport& transport_;
-  const CallErrors& errors_;
-  OfferSender& offers_;
+  PeerTransport& transport_;  // is only told of rate limits
+  const CallErrors& errors_;  // builds the errors of the calls that fail here
+  OfferSender& offers_;       // finds the calls that are making offers
   Calls& calls_;
 };
 

@@ -5,10 +5,6 @@
 
 namespace sluice::agentlib {
 
-// Returns when the other agent has had `wait_ns` to answer what happened at `from_ns`. The time
-// begins again while a rate holds this agent back, while the message waits behind others that the
-// same agent takes, after this program has stood still, and, within a deadline, while no router
-// answers.
 std::uint64_t CallTimers::extended_ns(const Call& call, std::uint64_t from_ns,
                                       std::uint64_t wait_ns) const noexcept {
   const std::uint64_t held_ns =

@@ -15,17 +15,19 @@ namespace sluice::agentlib {
 struct Deadline {
   // If several causes are overdue, the first one in this list applies.
   enum Cause : std::uint8_t {
-    kOrphaned,
-    kTimeLimit,
-    kRestarted,
-    kNotAccepted,
-    kRepeatOffer,
-    kLostContact,
-    kProbe,
+    kOrphaned,     // Nobody waits for the parent request.
+    kTimeLimit,    // The call's deadline has passed.
+    kRestarted,    // After a restart, no proof has come that the message was not received.
+    kNotAccepted,  // No receiver was found, or none has acknowledged anything.
+    kRepeatOffer,  // The next offer is due.
+    kLostContact,  // The receiver has been silent for too long.
+    kProbe,        // The receiver has been silent for long enough to be probed.
   };
   Cause cause;
-  std::uint64_t due_ns;
-  std::uint64_t timer_ns;  // differs from `due_ns` for conditions that are checked periodically
+  std::uint64_t due_ns;  // when `cause` applies
+  // When the timer must fire. It differs from `due_ns` for conditions that are checked
+  // periodically.
+  std::uint64_t timer_ns;
 };
 
 class CallTimers {
@@ -43,8 +45,11 @@ class CallTimers {
   std::optional<Deadline::Cause> overdue(const Call& call, std::uint64_t now_ns) const noexcept;
 
  private:
+  // Returns the first overdue deadline of the call's state, or else the earliest one.
   Deadline next_deadline(const Call& call, std::uint64_t now_ns) const noexcept;
-  // Returns `from_ns + wait_ns`, or a later time if the receiver could not answer for a while.
+  // Returns `from_ns + wait_ns`, or a later time if the receiver could not answer. The wait starts
+  // again after a rate limit, after a suspension of this process, while the message waits behind
+  // others and, for a call with a deadline, after a router outage.
   std::uint64_t extended_ns(const Call& call, std::uint64_t from_ns,
                             std::uint64_t wait_ns) const noexcept;
   // Return when a call fails that no agent accepts, or whose receiver routers report as missing.

@@ -14,7 +14,8 @@ struct Call;
 
 // What a receiver has said about its message queue in its latest acknowledgement.
 struct ReceiverQueue {
-  // The number of further messages that it can queue, plus 1. Old releases state 0.
+  // The number of further messages that it can queue, plus 1. Old releases state 0, and the value
+  // is nullopt before the first acknowledgement.
   std::optional<std::uint32_t> room;
   std::uint32_t backlog = 0;  // The number of waiting messages is stated only by a slow receiver.
 
@@ -25,15 +26,18 @@ struct ReceiverQueue {
 struct Callee final : PeerExtension {
   static constexpr Slot kSlot = kCaller;
 
-  ByTransfer<Call> calls;  // Each call is added when its first fragment is sent.
+  // The open calls to the agent, by transfer number, from their first fragment on.
+  ByTransfer<Call> calls;
   ReceiverQueue queue;
-  // The latest invitation from the agent, and the call that has followed it.
+  // The offer number of the latest invitation that a call has followed, and that call's id. They
+  // prevent a repeated invitation from being declined.
   std::uint64_t followed_offer = 0;
   std::uint64_t followed_call = 0;
-  std::uint32_t replica_tag = 0;  // the agent's EngineOptions::replica_tag
-  bool accepts_tools = false;     // Its latest accept frame announced routed tool calls.
-  bool is_moving = false;         // Calls wait for the successor that it has announced.
-  bool has_first_calls = false;   // Calls wait for the first contact with it.
+  // The agent's EngineOptions::replica_tag, which shows that two agents belong to one program.
+  std::uint32_t replica_tag = 0;
+  bool accepts_tools = false;    // Its latest accept frame announced routed tool calls.
+  bool is_moving = false;        // Calls wait for the successor that it has announced.
+  bool has_first_calls = false;  // Calls wait for the first contact with it.
 };
 
 // Returns the peer's Callee, and creates it on first use.
@@ -45,12 +49,13 @@ inline const Callee& callee_of(const Peer& peer) noexcept {
   return peer.extension<Callee>();
 }
 
-// Lets the peer's frames with this transfer number find the call.
+// Lets the peer's frames with this transfer number find the call. The peer then owes replies.
 inline void register_call(Peer& peer, std::uint64_t transfer, Call& call) {
   callee_of(peer).calls.add(transfer, call);
   peer.set_owes_replies(true);
 }
 
+// Reverses register_call(). After its last call, the peer owes no replies.
 inline void unregister_call(Peer& peer, std::uint64_t transfer) {
   ByTransfer<Call>& calls = callee_of(peer).calls;
   calls.remove(transfer);

@@ -15,9 +15,10 @@ namespace sluice::agentlib {
 
 // A snapshot of what this agent knows about an agent that it calls.
 struct ReceiverStatus {
-  bool has_answered = false;
+  bool has_answered = false;   // A frame has arrived from the agent.
   std::uint64_t heard_ns = 0;  // the time of its latest frame, or else of the first call to it
-  ReceiverQueue queue = {};
+  ReceiverQueue queue = {};    // the room and the backlog that it has last stated
+  // Its authenticated identity, which is null in plaintext, and valid until the next input.
   const PeerIdentity* identity =
       nullptr;  // It is null in plaintext, and valid until the next input.
 };
@@ -28,6 +29,7 @@ class CallerSide {
              CallCounts& call_counts, EventQueue& events, PeerTransport& transport,
              const ReplicaAuthorizer& authorizer);
 
+  // The classes that connect the parts reach the members through these; see the descriptions below.
   CallErrors& errors() noexcept { return errors_; }
   CallStatistics& statistics() noexcept { return statistics_; }
   PostWriter& posts() noexcept { return posts_; }
@@ -48,7 +50,8 @@ class CallerSide {
   }
   // The peer is passing its name to a successor, for which new calls must wait.
   static void note_successor(Peer& peer) { callee_of(peer).is_moving = true; }
-  // Forgets what the peer's previous process has said.
+  // Ends the wait for a successor, and resets the peer's queue state. If the previous process kept
+  // order or was moving, the new one is assumed to keep order without room, and is probed.
   static void note_restart(Peer& peer) {
     Callee& callee = callee_of(peer);
     // Messages in flight keep their order. A probe finds out whether the new process supports that.
@@ -59,13 +62,14 @@ class CallerSide {
   }
 
  private:
-  CallErrors errors_;
-  CallStatistics statistics_;
-  PostWriter posts_;
-  OfferSender offers_;
-  Calls calls_;
-  ReplicaSelector selector_;
-  ReplyReceiver replies_;
+  CallErrors errors_;          // builds the errors of failed calls
+  CallStatistics statistics_;  // counts calls for the reports to the router
+  PostWriter posts_;           // builds plaintext posts
+  OfferSender offers_;         // indexes, writes and times the offers of calls without a receiver
+  Calls calls_;                // owns the open calls and their timers, and changes their states
+  ReplicaSelector selector_;   // chooses receivers from the answers to offers
+  ReplyReceiver replies_;      // handles replies, and the lists of requests in progress
+  // Delays, retries or fails calls after refused messages, routers' notices and restarts.
   CallRecovery recovery_;
 };
 

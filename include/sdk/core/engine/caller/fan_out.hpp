@@ -18,34 +18,39 @@ namespace sluice::agentlib {
 
 class FanOut : public Offer {
  public:
+  // The progress and the chunks of one replica's reply.
   struct Reply : PartsIn {
     explicit Reply(const Id& replica) : from(replica) {}
+    // Ends this reply with an error, which conclude() reports. The call goes on.
     void fail(sluice_reason why, std::string text);
 
     Id from;
-    std::uint64_t child = 0;
+    std::uint64_t child = 0;           // the id of the child call to this replica, or 0
     sluice_reason reason = SLUICE_OK;  // Another reason says why the reply is missing or truncated.
-    std::string problem;
+    std::string problem;               // the error text for `reason`
   };
 
   // Adds the replica if it is new. Its reply is then expected.
   Reply& reply_of(const Id& replica);
-  // Returns false if the call has already gone to the member's program under another name. That
-  // happens while a gateway client has a stand-in.
+  // Records that the call goes to the member's program. Returns false if it has already gone there
+  // under another name, as can happen while a client moves between gateways.
   bool claim_program(const Peer& member);
   std::span<Reply> replies() noexcept { return replies_; }
   bool has_replicas() const noexcept { return !replies_.empty(); }
-  // `duration_ns` is the whole time for which the call collects replies.
+  // Sets `due_ns`. An empty offer is sent four times, with growing pauses that fit into the call's
+  // `duration_ns`. An offer with the whole message is not repeated.
   void schedule_offer(std::uint64_t now_ns, std::uint64_t round_trip_ns,
                       std::uint64_t duration_ns) noexcept;
-  // Call this at the time limit. Returns a failure if any reply is missing or truncated.
+  // Call this at the time limit. Marks unfinished replies as timed out, and returns a failure that
+  // lists all replicas without a complete reply, or nullopt if there are none.
   std::optional<Failure> conclude();
 
  private:
+  // A program that claim_program() has recorded.
   struct Program {
-    Id member;
-    std::optional<Id> replica;  // is known only with encryption
-    std::uint32_t tag = 0;      // see EngineOptions::replica_tag
+    Id member;                  // the agent through which the program gets the call
+    std::optional<Id> replica;  // the id that its agents share, known only with encryption
+    std::uint32_t tag = 0;      // replaces `replica` in plaintext; see EngineOptions::replica_tag
   };
 
   std::vector<Program> programs_;

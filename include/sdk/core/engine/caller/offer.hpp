@@ -8,13 +8,15 @@ namespace sluice::agentlib {
 
 // Explains why the answer to an offer has not led to an encrypted channel.
 struct HandshakeProblem {
-  const char* text = nullptr;
-  bool is_denial = false;  // The call fails as denied, because repeating it would not help.
+  const char* text = nullptr;  // a static text for the call's error, or null
+  bool is_denial = false;      // The call fails as denied, because repeating it would not help.
 };
 
 struct Offer {
   std::uint64_t transfer = 0;  // Offers::add() assigns this number.
   std::uint64_t due_ns = 0;    // The offer is repeated at this time.
+  // The number of offers since the latest busy answer or change of routers. As it grows, offers
+  // become rarer and shorter.
   std::uint32_t unanswered = 0;
   // The number of an unanswered direct offer that preceded this one, or 0.
   std::uint64_t superseded = 0;

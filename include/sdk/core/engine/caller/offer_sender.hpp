@@ -25,7 +25,10 @@ class OfferSender {
   Offers& open() noexcept { return open_; }
   // Returns the calls to this named agent that it has not accepted yet.
   std::vector<Call*> offered_to(const Id& agent) const;
-  // Queues the call's first or next offer, and sets Offer::due_ns for the one after it.
+  // Queues the call's first or next offer, and sets Offer::due_ns for the one after it. A direct
+  // offer that was unanswered or refused, or no longer fits, becomes an ordinary one with a new
+  // number. After three unanswered offers, a named agent that was never heard also gets an echo
+  // request and, in plaintext, a probe.
   void enqueue(Call& call, std::uint64_t now_ns);
   // Ends the call's offers, and gives up its tickets at all replicas except `chosen`.
   void withdraw(Call& call, const Peer* chosen);
@@ -39,7 +42,9 @@ class OfferSender {
   }
   // Removes the first queued offer, and returns the id of its call, which may have ended.
   std::uint64_t pop() { return queue_.pop(); }
-  // Writes the offer of that call. Returns false if the call has found a receiver meanwhile.
+  // Writes the offer of that call. Returns false if the call has found a receiver meanwhile. The
+  // routing key changes after rejections or silence, so that the router picks another replica.
+  // Under a rate limit, this also delays the next offer.
   bool write(Call& call, Datagram& out, std::uint64_t now_ns);
 
   // Returns how long the call waits for an answer before it repeats its offer.
@@ -52,22 +57,23 @@ class OfferSender {
   // Learns from the acceptance of an offer how long later offers should wait.
   void note_accepted(const Call& call, const Peer& replica, bool is_invitation,
                      std::uint64_t now_ns) noexcept;
-  // Measures the round trip to a replica that may be distant. `is_late` says that its answer came
-  // after another replica had won the call.
+  // Requests an echo from a replica that is known or suspected to be distant. `is_late` says that
+  // its answer came after another replica had won the call.
   void measure_distance(Peer& replica, bool is_late, std::uint64_t now_ns) const noexcept;
-  // Completes that measurement.
+  // Stores the round trip in `distant_replica_`, if this echo reply answers that request.
   void take_echo(const Peer& replica, const Envelope& envelope, std::uint64_t now_ns) noexcept;
 
  private:
   const EngineInputs& inputs_;
-  Counters& tally_;
+  Counters& tally_;  // counts only repeated offers
   PeerTransport& transport_;
   Offers open_{inputs_.options.secret};
-  Fifo<std::uint64_t> queue_;
-  DistantReplica distant_replica_;
-  std::uint64_t throttled_until_ns_ = 0;
-  std::uint64_t member_round_trip_ns_ = 0;    // It was measured to the latest accepting replica.
-  std::uint64_t silent_member_until_ns_ = 0;  // Until then, some replica is assumed to be down.
+  Fifo<std::uint64_t> queue_;             // the ids of the calls whose offers wait to be written
+  DistantReplica distant_replica_;        // Offers wait long enough for this replica to answer.
+  std::uint64_t throttled_until_ns_ = 0;  // Under a rate limit, no offer is sent before this time.
+  std::uint64_t member_round_trip_ns_ = 0;  // It was measured to the latest accepting replica.
+  // Until then, some replica is assumed to be down, so a call's first offers are repeated sooner.
+  std::uint64_t silent_member_until_ns_ = 0;
 };
 
 }  // namespace sluice::agentlib

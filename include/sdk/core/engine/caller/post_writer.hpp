@@ -18,15 +18,16 @@ class PostWriter {
   PostWriter(const EngineInputs& inputs, Counters& tally, PeerTransport& transport)
       : inputs_(inputs), tally_(tally), transport_(transport) {}
 
-  // The payload must fit into one datagram.
+  // Returns the datagram for the driver to send, and counts it as sent. The payload must fit into
+  // one datagram. Adding a trace context invalidates the bodies of earlier datagrams.
   Datagram post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
                 const PostOptions& options);
 
  private:
   const EngineInputs& inputs_;
-  Counters& tally_;
-  PeerTransport& transport_;
-  std::uint32_t sequence_ = 0;
+  Counters& tally_;           // counts the posts as sent
+  PeerTransport& transport_;  // writes the envelope and supplies the size limit, but sends nothing
+  std::uint32_t sequence_ = 0;  // the envelope sequence number of the latest post
 };
 
 }  // namespace sluice::agentlib

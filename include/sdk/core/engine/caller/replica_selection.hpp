@@ -16,7 +16,9 @@ namespace sluice::agentlib {
 
 class ReplicaSelection : public Offer {
  public:
-  static constexpr std::uint32_t kReplicasTried = 8;  // These offers follow without a back-off.
+  // This many offers follow without a back-off, and a one-way message compares at most this many
+  // queues.
+  static constexpr std::uint32_t kReplicasTried = 8;
 
   // A conversation belongs to the replica that the router has chosen last.
   explicit ReplicaSelection(bool is_conversation) noexcept : is_conversation_(is_conversation) {}
@@ -34,13 +36,18 @@ class ReplicaSelection : public Offer {
     }
     return answers_ >= kReplicasTried || (was_asked && !are_all_stalled());
   }
+  // Returns the latest 16 replicas that were occupied, which may hold tickets for the call.
   const std::vector<Id>& occupied() const noexcept { return occupied_; }
+  // Returns the replica with the shortest queue or, for a conversation, the latest one.
   const Id& least_busy() const noexcept { return least_busy_; }
+  // Returns whether even least_busy() has reported a stalled program.
   bool are_all_stalled() const noexcept { return shortest_queue_ == kStalledQueue; }
+  // Returns false if the call is part of a conversation that now belongs to another replica.
   bool accepts_invitation_of(const Id& replica) const noexcept {
     return !is_conversation_ || occupied_.empty() || occupied_.back() == replica;
   }
-  // A replica that has returned the request may accept it again before a distant one can answer.
+  // Names the process that has returned the request. Its accept frames are ignored for a while,
+  // because it could otherwise win the call again before a distant replica can answer.
   void avoid(std::uint64_t incarnation) noexcept { avoided_ = incarnation; }
   bool avoids(std::uint64_t incarnation) const noexcept {
     return incarnation == avoided_ && !is_conversation_ && !is_direct;
@@ -55,8 +62,8 @@ class ReplicaSelection : public Offer {
   Id least_busy_;
   std::optional<std::uint64_t> avoided_;
   std::uint32_t shortest_queue_ = 0;
-  std::uint32_t answers_ = 0;
-  std::uint32_t offers_ = 0;
+  std::uint32_t answers_ = 0;  // how often note_occupied() was called
+  std::uint32_t offers_ = 0;   // how often count_earlier_offers() was called
   bool is_conversation_;
 };
 

@@ -80,7 +80,6 @@ bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t
   return true;
 }
 
-// A member has refused the offer as busy.
 void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   Callee& callee = callee_of(peer);
   if (call.is_one_way_by_name() && frame.announces_successor()) {
@@ -120,8 +119,6 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
   calls_.update(call, now_ns);
 }
 
-// Sends the calls that were offered only to make first contact, in the order in which the
-// program made them.
 void ReplicaSelector::end_first_contact(Peer& peer, std::uint64_t now_ns) {
   callee_of(peer).has_first_calls = false;
   std::vector<Call*> calls = offers_.offered_to(peer.id());

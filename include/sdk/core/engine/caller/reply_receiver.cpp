@@ -19,8 +19,6 @@ bool may_cancel(const Sender& sender, std::uint64_t transfer) noexcept {
 
 }  // namespace
 
-// Returns the call that a reply belongs to. If an offer contained the whole request, the reply may
-// be the first frame from the member that took it.
 Call* ReplyReceiver::find_call(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns) {
   Call* call = callee_of(peer).calls.find(transfer);
   if (call == nullptr) call = calls_.bind_late(peer, transfer, now_ns);
@@ -151,7 +149,6 @@ void ReplyReceiver::take_returned(Call& call, std::string why, std::uint64_t now
   if (is_repeated) call.as<ReplicaSelection>()->avoid(replica);
 }
 
-// Passes the parts to the program in order, up to the first missing one.
 void ReplyReceiver::deliver_chunks(Call& call, PartsIn& reply, std::uint64_t now_ns) {
   while (MessagePtr message = reply.take_next()) {
     if ((message->flags & SLUICE_REFUSE) != 0) return take_error(call, reply, *message, now_ns);
@@ -183,7 +180,6 @@ void ReplyReceiver::deliver_chunks(Call& call, PartsIn& reply, std::uint64_t now
   }
 }
 
-// The last message of an agent's reply ends the call, unless others may answer, too.
 void ReplyReceiver::deliver_last(Call& call, PartsIn& reply, MessagePtr message) {
   if (!call.wants_reply()) {  // a message in parts: all of it was read
     memory_.release(message->size);

@@ -18,13 +18,13 @@ namespace sluice::agentlib {
 
 // The permission to send `left` more requests to one replica without an offer.
 struct Run {
-  std::uint64_t until_ns = 0;
-  std::uint32_t left = 0;  // requests that may follow
+  std::uint64_t until_ns = 0;  // when the run expires
+  std::uint32_t left = 0;      // requests that may follow
 };
 
 class Runs {
  public:
-  static constexpr std::uint32_t kMostCalls = 32;
+  static constexpr std::uint32_t kMostCalls = 32;  // the maximum length of a run
   // A run ends after this time, because the router may have removed its replica meanwhile.
   static constexpr std::uint64_t kLongestNs = 100 * kNsPerMs;
   // The longest pause between a reply and the next request. If the replica dies during the pause,
@@ -37,7 +37,8 @@ class Runs {
     std::optional<Id> member;
   };
 
-  // Counts a request, and returns its run.
+  // Counts a request, and returns its run. This takes a paused run of the same conversation, or
+  // else begins a new one. The run is empty unless the request follows a reply within kPauseNs.
   Next next(const Id& capability, std::uint64_t conversation, std::uint64_t now_ns) {
     if (addresses_.size() > kMostAddresses) addresses_.clear();
     Address& address = addresses_[capability];
@@ -59,7 +60,8 @@ class Runs {
     return {{now_ns + kLongestNs, std::max(address.calls / kCallsPerStep, 1U) - 1}, std::nullopt};
   }
 
-  // Notes a replica's reply. `run` is empty unless the replica allows another request.
+  // Notes a replica's reply. `run` is empty unless the replica allows another request. The run then
+  // waits for the next request. If its time has run out, later runs are half as long.
   void replied(const Id& capability, std::uint64_t conversation, const Id& member, const Run& run,
                std::uint64_t now_ns) {
     const auto known = addresses_.find(capability);
@@ -79,20 +81,23 @@ class Runs {
  private:
   // Runs grow by one request after this many calls.
   static constexpr std::uint32_t kCallsPerStep = 128;
+  // Beyond this, all capabilities are forgotten.
   static constexpr std::size_t kMostAddresses = 256;
-  static constexpr std::size_t kMostPaused = 256;
+  static constexpr std::size_t kMostPaused = 256;  // the limit of paused runs for each capability
 
   // A run that waits for the program's next request.
   struct Paused {
     Id member;
     std::uint64_t conversation = 0;
-    std::uint64_t until_ns = 0;
+    std::uint64_t until_ns = 0;  // The next request must come before this time.
     Run run;
   };
+  // The state of the calls to one capability.
   struct Address {
-    std::uint64_t replied_ns = 0;
+    std::uint64_t replied_ns = 0;  // when the latest reply arrived
+    // When `calls` was last halved. It does not grow for a second after that.
     std::uint64_t halved_ns = 0;
-    // The number of calls that have followed a reply at once.
+    // The number of calls that have followed a reply at once. It determines the length of new runs.
     std::uint32_t calls = 0;
     Fifo<Paused> paused;
   };

@@ -13,6 +13,7 @@ namespace sluice::agentlib {
 template <class T>
 class ByTransfer {
  public:
+  // The transfer number must not be in the map yet.
   void add(std::uint64_t transfer, T& object) {
     items_.insert(place(transfer), {transfer, &object});
   }
@@ -34,12 +35,14 @@ class ByTransfer {
     }
   }
   bool empty() const noexcept { return begin() == end(); }
+  // Iteration yields pairs of a transfer number and an object, in rising order.
   auto begin() const noexcept { return items_.begin() + first_; }
   auto end() const noexcept { return items_.end(); }
 
  private:
   using Item = std::pair<std::uint64_t, T*>;
 
+  // Returns the position at which the transfer number is, or would be inserted.
   auto place(std::uint64_t transfer) {
     if (empty() || items_.back().first < transfer) return items_.end();
     return std::ranges::lower_bound(items_.begin() + first_, items_.end(), transfer, {},
@@ -47,7 +50,7 @@ class ByTransfer {
   }
 
   std::vector<Item> items_;
-  std::ptrdiff_t first_ = 0;  // those before it were removed
+  std::ptrdiff_t first_ = 0;  // the index of the first item that has not been removed
 };
 
 }  // namespace sluice::agentlib

@@ -15,7 +15,7 @@
 
 namespace sluice::agentlib {
 
-// Each has a row in counters.cpp, in this order.
+// The counters of sluice_counters(). Each has a row in counters.cpp, in this order.
 enum class Counter : std::uint8_t {
   kSent,
   kResent,
@@ -56,11 +56,11 @@ enum class Counter : std::uint8_t {
 
 // Counts unusable datagrams and retransmission timeouts.
 struct ProtocolCounts {
-  std::uint64_t malformed = 0;
+  std::uint64_t malformed = 0;     // They could not be parsed, or had invalid fields.
   std::uint64_t stale = 0;         // They came from an earlier process, or had a wrong time.
   std::uint64_t misaddressed = 0;  // They were meant for another agent.
   std::uint64_t repeated = 0;      // Their message had already arrived.
-  std::uint64_t timeouts = 0;
+  std::uint64_t timeouts = 0;      // how often a retransmission timer has expired
 };
 
 class Counters {
@@ -79,6 +79,8 @@ class Counters {
   std::uint64_t operator[](Counter counter) const noexcept {
     return values_[std::to_underlying(counter)];
   }
+  // Returns the name and value of each Counter and of the failed calls by reason, without
+  // protocol().
   std::vector<sluice_counter> list() const;
   ProtocolCounts& protocol() noexcept { return protocol_; }
   const ProtocolCounts& protocol() const noexcept { return protocol_; }
@@ -87,11 +89,12 @@ class Counters {
   std::uint64_t warning_ns() const noexcept {
     return has_unreported_ && !is_warning_queued_ ? quiet_until_ns_ : kNever;
   }
-  // Makes the next warning due at once.
+  // Ends the pause between warnings, so that unreported losses are reported at once.
   void expedite_warning() noexcept { quiet_until_ns_ = 0; }
   // Call this when a warning event is queued, so that no second one becomes due.
   void begin_warning() noexcept { is_warning_queued_ = true; }
-  // Returns the losses since the last call as a text; empty if there are none.
+  // Returns the losses since the last call as a text; empty if there are none. This ends the queued
+  // warning, and the next one is due after 5 s at the earliest.
   std::string take_warning(std::uint64_t now_ns);
 
  private:
@@ -102,9 +105,9 @@ class Counters {
   // The losses that no warning has mentioned yet.
   Values unreported_{};
   std::array<std::uint64_t, SLUICE_SYSTEM + 1> failed_{};  // calls, by reason
-  std::uint64_t quiet_until_ns_ = 0;
+  std::uint64_t quiet_until_ns_ = 0;                       // No warning is due before this time.
   bool has_unreported_ = false;
-  bool is_warning_queued_ = false;
+  bool is_warning_queued_ = false;  // This holds from begin_warning() to take_warning().
 };
 
 }  // namespace sluice::agentlib

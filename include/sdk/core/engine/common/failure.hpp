@@ -25,16 +25,17 @@ using MemberFailures = std::shared_ptr<const std::vector<MemberFailure>>;
 
 struct Failure {
   sluice_reason reason = SLUICE_OK;
-  sluice_delivered delivered = SLUICE_NOT_DELIVERED;
-  bool retryable = false;
-  NoticeReason notice = NoticeReason::kNone;
+  sluice_delivered delivered = SLUICE_NOT_DELIVERED;  // whether the receiver may have the message
+  bool retryable = false;                     // Repeating the call is safe, and may succeed.
+  NoticeReason notice = NoticeReason::kNone;  // a router's reason for not delivering the call
   // The error code that the handler has chosen, or 0.
   std::uint16_t code = 0;
   std::string text;
-  MemberFailures members = nullptr;
+  MemberFailures members = nullptr;  // the replicas that have failed a call to all, or null
   bool is_released = false;  // The receiver has returned the request, or has shut down in order.
 };
 
+// Returns the retryable failure of a call that a restart of either agent has interrupted.
 inline Failure restart_failure(const char* text,
                                sluice_delivered delivered = SLUICE_MAYBE_DELIVERED) {
   return {.reason = SLUICE_RESTARTED, .delivered = delivered, .retryable = true, .text = text};

@@ -27,6 +27,7 @@ class MemoryBudget {
 
   std::uint64_t used() const noexcept { return used_; }
   std::uint64_t limit() const noexcept { return limit_; }
+  // Counts the bytes without checking the limit; see fits().
   void add(std::uint64_t bytes) noexcept { used_ += bytes; }
   void release(std::uint64_t bytes) noexcept { used_ -= bytes; }
   // Counts the bytes for as long as the result exists.
@@ -41,7 +42,7 @@ class MemoryBudget {
   }
 
  private:
-  const std::uint64_t& limit_;
+  const std::uint64_t& limit_;  // refers to EngineOptions::max_memory, which can change
   std::uint64_t used_ = 0;
 };
 

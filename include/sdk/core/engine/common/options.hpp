@@ -21,16 +21,24 @@ constexpr std::uint64_t incarnation_at(std::uint64_t unix_ns) noexcept {
 }
 
 struct EngineOptions {
-  Id self;
+  Id self;  // this agent's id
   std::uint16_t tenant = 0;
-  std::uint64_t incarnation = 0;        // see Frame::incarnation
-  std::uint32_t datagram_bytes = 1472;  // the largest to be sent, envelope included
-  std::uint32_t sealed_bytes = 0;       // bytes that encryption adds to each datagram
-  std::uint64_t max_memory = 256 << 20;
+  // Identifies this process among those with the agent's name. The transport may raise it.
+  std::uint64_t incarnation = 0;
+  std::uint32_t datagram_bytes = 1472;   // the largest to be sent, envelope included
+  std::uint32_t sealed_bytes = 0;        // bytes that encryption adds to each datagram
+  std::uint64_t max_memory = 256 << 20;  // the limit of the MemoryBudget, in bytes
+  // New messages are refused or dropped while this many accepted ones are unfinished. The same
+  // limit applies to each publisher's out-of-order records.
   std::uint32_t max_waiting = 1000;
+  // How long a call waits for a receiver to accept it, or for its expression to be resolved. It is
+  // also the default time limit of a call to all replicas.
   std::uint64_t accept_timeout_ns = 10 * kNsPerSecond;
-  std::uint32_t socket_bytes = 128 << 10;  // size of the socket's receive buffer
+  // The size of the socket's receive buffer, which is divided among the senders as their credit.
+  std::uint32_t socket_bytes = 128 << 10;
+  // Beyond this many peers, calls to new agents fail, and frames from new agents are ignored.
   std::uint32_t max_peers = 200'000;
+  // The agent_feature bits that this agent announces to its peers.
   std::uint32_t features = agent_feature::kCompression | agent_feature::kParts |
                            agent_feature::kReturns | agent_feature::kTurns | agent_feature::kRuns |
                            agent_feature::kShared;
@@ -40,6 +48,7 @@ struct EngineOptions {
   SipKey secret{};             // random; for numbers that other agents must not guess
   // The program compresses payloads, so the engine asks peers whether they support that.
   bool compresses = false;
+  // How long a draining agent may take to finish its accepted messages.
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
   // A cancelled request keeps its handler slot until the program reports the handler's end.
   bool holds_cancelled_slots = false;
@@ -47,7 +56,9 @@ struct EngineOptions {
   // agent, while it moves between gateways.
   std::uint64_t broadcasts_from_ns = 0;
   std::uint64_t broadcasts_until_ns = UINT64_MAX;
-  // A stand-in has the first four bytes of its replica_id() here, and other agents have 0.
+  // A stand-in is the second agent of a client that moves between gateways. It sends the first four
+  // bytes of its replica_id() in accept frames, so that the client gets a broadcast only once.
+  // Other agents have 0.
   std::uint32_t replica_tag = 0;
   // The program understands SLUICE_EVENT_WARNING.
   bool warns = false;
@@ -77,7 +88,7 @@ struct RouterState {
 
 // What the Channels know about the agent's encryption.
 struct SealState {
-  Seal mode = Seal::kOff;  // see PeerTransport::set_seal()
+  Seal mode = Seal::kOff;  // whether encryption is off, offered or required
   // The tenant's payloads are authenticated but not encrypted, so offers may contain them.
   bool is_readable = false;
   // Error texts quote the service of the agent's pass, and why the agent cannot encrypt.
@@ -90,7 +101,9 @@ struct EngineInputs {
   EngineOptions options;
   RouterState router = {};
   SealState sealing = {};
-  std::uint64_t now_ns = 0;  // the latest time that the engine was given
+  // The time for functions without a time parameter. Only Engine::set_time(), input(),
+  // take_judged() and advance() set it; submit(), cancel() and output() do not.
+  std::uint64_t now_ns = 0;
 };
 
 }  // namespace sluice::agentlib

@@ -25,6 +25,7 @@ class PeerIdentity : public sluice_caller, public std::enable_shared_from_this<P
   PeerIdentity(const PeerIdentity&) = delete;
   PeerIdentity& operator=(const PeerIdentity&) = delete;
 
+  // Returns the verified contents of the agent's pass.
   const agent::PassClaims& claims() const noexcept { return *claims_; }
   // Returns whether the agent's pass restricts what the agent may call.
   bool limits_calls() const noexcept { return limits_calls_; }
@@ -34,6 +35,7 @@ class PeerIdentity : public sluice_caller, public std::enable_shared_from_this<P
   bool is_readable() const noexcept { return is_readable_; }
 
  private:
+  // The C strings of sluice_caller point into these three. `pass_id_` is the pass's id as text.
   std::string name_;
   std::string user_;
   std::string pass_id_;

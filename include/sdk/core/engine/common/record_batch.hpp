@@ -16,6 +16,7 @@ struct BatchedRecord {
   static constexpr std::size_t kMaxPerBatch = 256;
   static constexpr std::uint32_t kTraced = 1U << 31;
 
+  // The encoded W3C trace context, which follows the length of a traced record.
   struct TraceHeader {
     std::array<std::uint8_t, 16> trace_id;
     std::array<std::uint8_t, 8> parent_id;
@@ -23,16 +24,18 @@ struct BatchedRecord {
     std::uint8_t state_bytes;  // The tracestate follows this header.
   };
   static_assert(sizeof(TraceHeader) == 26);
+  // The offset of the tracestate from the start of a traced record.
   static constexpr std::size_t kStateOffset = sizeof(Big32) + sizeof(TraceHeader);
 
   Bytes payload;
   std::optional<TraceContext> trace;
 
+  // Returns the encoded size, including the length and the trace context.
   std::size_t size() const noexcept {
     return (trace ? kStateOffset + trace->state.text().size() : sizeof(Big32)) + payload.size();
   }
 
-  // Returns the end of what it has written.
+  // Encodes the record into size() bytes, and returns their end.
   std::byte* write(std::byte* to) const noexcept {
     store(to, Big32(static_cast<std::uint32_t>(payload.size()) | (trace ? kTraced : 0)));
     if (trace) {

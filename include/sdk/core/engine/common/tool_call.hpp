@@ -17,12 +17,14 @@ namespace sluice::agentlib::tool_call {
 // frames, because earlier releases would give the request to the function's own handler.
 inline constexpr std::uint16_t kRoutedType = 0xffff;
 
+// Returns whether the frame offers or carries such a call, which must be an unstreamed request.
 inline bool is_routed(const Frame& frame) noexcept {
   constexpr unsigned kKind = frame_flag::kAnswerWanted | frame_flag::kMore;
   return frame.message_type.get() == kRoutedType &&
          (frame.flags & kKind) == frame_flag::kAnswerWanted;
 }
 
+// Returns the capability of a function's MCP server, such as mcp/shop for shop/price.
 inline std::string server_of(std::string_view function) {
   return std::string("mcp/").append(function.substr(0, function.find('/')));
 }
@@ -31,6 +33,7 @@ inline std::string server_of(std::string_view function) {
 // the JSON value unchanged. An App then redirects the call without running it.
 inline constexpr std::string_view kRoutableSuffix = "\t \t\t \t";
 
+// Returns whether a handler's error is such a redirection.
 constexpr bool is_redirection(std::uint16_t code, std::string_view text) noexcept {
   return code == 421 && text == "route this call to the tool's function";
 }

@@ -23,13 +23,15 @@ bool matches_caller(std::string_view pattern, const sluice_caller& caller,
 // The services that may call.
 class CallerList {
  public:
+  // Parses 1 to 1000 service patterns, which belong to `own_tenant` unless they end in "@TENANT".
   // Errors: kInvalidArgument, with a text for users.
   static Result<CallerList> parse(std::span<const std::string> patterns, std::uint16_t own_tenant);
+  // Returns whether any pattern matches the caller's service and tenant.
   bool has(const PeerIdentity& caller) const noexcept;
 
  private:
   struct Entry {
-    std::string service;
+    std::string service;  // a pattern, which may contain wildcards
     std::uint16_t tenant = 0;
   };
   std::vector<Entry> entries_;
@@ -60,7 +62,8 @@ class Access final : public ReplicaAuthorizer {
   void guard_aliases() noexcept { guards_aliases_ = true; }
   bool has_lists() const noexcept { return !lists_.empty(); }
 
-  // Returns a denied_type, or 0 if the message may be taken. `caller`: nullptr if it came in clear.
+  // Checks a message to the address `sent_to` against the lists and the caller's pass. Returns a
+  // denied_type, or 0 if it is allowed. `caller` is null in plaintext.
   std::uint16_t denial(const PeerIdentity* caller, std::uint64_t sent_to) const {
     const bool is_free = lists_.empty() && (caller == nullptr || !caller->limits_calls());
     return is_free ? 0 : judge(caller, sent_to);
@@ -68,15 +71,22 @@ class Access final : public ReplicaAuthorizer {
   // Returns the address of the MCP server that gets routed tool calls to this capability, or 0 if
   // the agent does not offer both.
   std::uint64_t tool_server_of(std::uint64_t function) const;
+  // For outgoing calls. Returns whether both the replica's pass and the registry allow it to serve
+  // the capability. `member` is null in plaintext, and then only the registry decides.
   bool may_serve(const PeerIdentity* member, std::string_view capability) const override;
 
  private:
   struct List {
-    std::uint64_t capability = 0;  // 7 bytes, as a piece has them
+    std::uint64_t capability = 0;  // the first 7 bytes of its id, or 0 for the default list
     CallerList callers;
   };
 
+  // Returns whether the address's own list, or else the default one, has the caller. Without
+  // either, everyone passes. Weight labels and guarded aliases must satisfy every list. A plaintext
+  // caller is on no list.
   bool is_listed(const PeerIdentity* caller, std::uint64_t sent_to) const;
+  // The slow path of denial(). Returns kClear or kCallers if a list excludes the caller, kPass if
+  // its pass does not allow this capability, and otherwise 0.
   std::uint16_t judge(const PeerIdentity* caller, std::uint64_t sent_to) const;
 
   std::vector<List> lists_;

@@ -149,7 +149,6 @@ void Admission::fill_and_invite(std::uint64_t now_ns) {
   }
 }
 
-// Invites the request whose turn it is, if it could begin soon after its arrival.
 bool Admission::invite_next(std::uint64_t now_ns) {
   if (is_blocked_ || invitations_.size() >= kMostInvitations ||
       !backlog_.takes_more(invitations_.size(), now_ns)) {

@@ -13,7 +13,9 @@ struct DrainState {
   std::uint64_t posts_until_ns = kNever;  // Posts that were in flight are accepted until then.
   std::uint64_t finished_ns = kNever;     // the time of the first Shutdown::finish()
   bool is_drained = false;                // All accepted messages are handled or given up.
-  bool has_successor = false;  // Another process takes over the name, and refusals say so.
+  // Another process takes over the name. New requests are refused so that they wait for it, even
+  // before the drain begins, and posts stay accepted.
+  bool has_successor = false;
 
   // Returns whether the shutdown has begun. This stays true when the agent is drained.
   bool is_draining() const noexcept { return until_ns != kNever; }

@@ -22,38 +22,57 @@ class Gatekeeper {
         handlers_(handlers),
         streams_(streams) {}
 
-  // Accepts or refuses an offer.
+  // Queues an accept frame or a refusal for an offer. It checks access, size, shutdown and room.
+  // For an offer to one replica, or from a sender that needs free slots, it also asks Admission. A
+  // broadcast outside this agent's period is ignored.
   void take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
   // Returns whether the agent takes this fragment of a new message. Otherwise it has refused or
-  // ignored the fragment.
+  // ignored the fragment. It checks access, shutdown, earlier refusals and the handler's capacity,
+  // but not memory. It also updates the sender's RequestPolicy, and uses up its acceptance or
+  // invitation.
   bool admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
   // Remembers a refused packet, so that its late copies are refused as well.
   static void note_refused(Peer& peer, const Frame& frame, std::uint64_t now_ns);
-  // The peer no longer needs the queue position of this offer.
+  // Removes the ticket or invitation of an offer, because the peer no longer needs it.
   void take_returned_ticket(Peer& peer, std::uint64_t transfer);
-  // Decides whether the peer may send its next one-way message to this address without an offer.
+  // Decides whether the peer may send its next one-way message to this address without an offer. It
+  // may if nothing waits and the agent is not draining. Acknowledgements carry the result, and the
+  // message is expected like that of an accepted offer.
   void decide_run(Peer& peer, std::uint64_t sent_to, std::uint64_t now_ns);
   // Returns whether another replica could take the message in place of this one.
   bool is_for_any_member(const Peer& peer, const Envelope& envelope) const noexcept;
 
-  // Invites the next waiting request. Returns false if it has written no datagram.
+  // Writes the accept frame that invites the next waiting request, and notes that its message is
+  // expected. Returns false if it has written no datagram.
   bool write_invitation(Datagram& out, std::uint64_t now_ns);
-  // These add the server's fields to a frame that the transport has written.
+  // Adds the server's fields to a frame that the transport has written. An acknowledgement gets the
+  // queue state, an accept frame the replica tag and tool support, and both may allow a run. A
+  // probe to a peer with open requests asks the routers for a notice.
   void complete_control_frame(const Peer& peer, Datagram::Head& head, std::uint64_t now_ns);
+  // Adds to a busy refusal that the handlers are occupied and how long the queue is, or that a
+  // successor follows. Other refusals stay unchanged.
   void complete_refusal(Frame& frame) const noexcept;
 
  private:
-  // Asks Admission about an offer, and answers it unless the message is to be taken.
+  // Builds a ticket with the offer's age and priority, and returns the verdict of Admission. For
+  // kRefuse, it also queues the busy refusal.
   Admission::Verdict judge_offer(Peer& peer, const Received& in, const Frame& frame,
                                  std::uint64_t now_ns);
-  // Like admits(), for a message that follows an accepted offer or an invitation.
+  // Like admits(), for a message that follows an accepted offer or an invitation. One-way and
+  // invited messages pass. An acceptance reserves no slot, so other requests are refused as busy if
+  // they would now wait too long.
   bool admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& frame, std::uint64_t now_ns);
   // Returns whether a shutdown or a handover keeps this message out.
   bool is_closed_to(const Peer& peer, const Frame& frame) const;
+  // Returns true for a call to all replicas that began outside the period from
+  // EngineOptions::broadcasts_from_ns to broadcasts_until_ns.
   bool ignores_broadcast(const Envelope& envelope, const Frame& frame,
                          std::uint64_t now_ns) const noexcept;
-  // Refuses the frame because no handler is free.
+  // Refuses the frame as busy because no handler is free. It is counted as kRefusedStalled if the
+  // program is slow, and otherwise as kRefusedPlaces.
   void refuse_occupied(const Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  // Writes how many more messages the agent can queue (none during a drain), plus 1. If a new
+  // message would have to wait, it also writes the backlog.
   void write_queue_state(Frame& acknowledgement, std::uint64_t now_ns) noexcept;
 
   const EngineInputs& inputs_;
@@ -61,8 +80,8 @@ class Gatekeeper {
   const Access& access_;
   const DrainState& drain_;
   Admission& admission_;
-  Handlers& handlers_;
-  StreamReceiver& streams_;
+  Handlers& handlers_;       // is only asked for room and for the number of waiting messages
+  StreamReceiver& streams_;  // is only asked whether a new stream may start
 };
 
 }  // namespace sluice::agentlib

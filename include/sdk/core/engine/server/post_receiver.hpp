@@ -17,15 +17,18 @@ class PostReceiver {
         drain_(drain),
         handlers_(handlers) {}
 
-  // Handles a datagram from sluice_post(), or from a program that does not use this library.
+  // Handles a datagram from sluice_post(), or from a program that does not use this library. It is
+  // queued as an unconfirmed one-way message, unless a shutdown, an access list or a lack of room
+  // drops it.
   void take_post(const Received& in);
   // Delivers a copy that a router's rule has made as a post. Another agent answers the original.
+  // Only fragments and offers to a capability are delivered, each by itself and without its frame.
   void take_mirrored(Received in);
 
  private:
   const EngineInputs& inputs_;
   MemoryBudget& memory_;
-  Counters& tally_;
+  Counters& tally_;  // counts received and dropped posts
   const Access& access_;
   const DrainState& drain_;
   Handlers& handlers_;

@@ -20,7 +20,8 @@ class RecordReceiver {
         handlers_(handlers),
         messages_(messages) {}
 
-  // Handles a valid fragment with frame_flag::kRecords.
+  // Reassembles a valid fragment with frame_flag::kRecords, and queues the complete message for
+  // deliver_ready(). Refuses it if it was skipped already, or too many records wait out of order.
   void take_piece(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns);
   // Call this after each frame. Delivers the records that no longer wait for an earlier transfer.
   void deliver_ready(Peer& peer) {
@@ -34,16 +35,21 @@ class RecordReceiver {
   }
 
  private:
+  // Delivers the waiting records and batches in order, up to the first unfinished transfer, or with
+  // `skips_gaps` all of them. Each delivery restarts the time that the others may wait.
   void release(Peer& peer, bool skips_gaps);
+  // Copies each record into a message of its own and delivers it. These replace the batch in the
+  // memory budget. Trailing bytes are counted as malformed.
   void split_batch(Message& batch);
+  // Counts a record as received, and queues it for the handlers as a one-way message of type 0.
   void deliver(MessagePtr record);
 
   const EngineInputs& inputs_;
   MemoryBudget& memory_;
-  Counters& tally_;
-  PeerTransport& transport_;
+  Counters& tally_;           // counts received, dropped and malformed records
+  PeerTransport& transport_;  // only queues refusals
   Handlers& handlers_;
-  MessageReceiver& messages_;
+  MessageReceiver& messages_;  // admits, acknowledges and reassembles the fragments
 };
 
 }  // namespace sluice::agentlib

@@ -24,13 +24,16 @@ struct Input : PartsIn {
 };
 
 struct Request : InBlock {
-  std::uint64_t id = 0;
+  std::uint64_t id = 0;  // names the request to the program
   Peer* peer = nullptr;  // It is null if the request was cancelled before the program fetched it.
-  std::uint64_t transfer = 0;
-  std::uint64_t key = 0;  // the routing key, which the reply repeats
+  std::uint64_t transfer = 0;  // the caller's number for it, which replies and cancellations repeat
+  std::uint64_t key = 0;       // the routing key, which the reply repeats
+  // The caller's deadline, which nested calls inherit. It is lifted if the caller is still heard
+  // afterwards without cancelling.
   std::uint64_t deadline_ns = kNever;
   std::uint64_t check_ns = kNever;  // when to check whether the caller still waits
   std::uint8_t probes = 0;          // how often the caller was probed since the deadline
+  // The reply has the request's priority. Nested calls inherit it and the trace by default.
   std::uint8_t priority = SLUICE_NORMAL_PRIORITY;
   std::optional<TraceContext> trace;
   std::vector<std::uint64_t> children;  // the ids of the calls that its handler has made
@@ -43,7 +46,8 @@ struct Request : InBlock {
   std::uint64_t handled_bytes = 0;
   std::uint64_t sent_to = 0;
   std::uint32_t place = 0;
-  bool is_movable = false;       // If it is returned, its sender can ask another replica.
+  // It may be returned unstarted, because its sender can try again elsewhere.
+  bool is_movable = false;
   bool is_fetched = false;       // The program has received it.
   bool is_of_run = false;        // Its sender would like to send the next request without an offer.
   bool is_sealed = false;        // It arrived encrypted.

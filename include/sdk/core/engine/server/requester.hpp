@@ -17,14 +17,17 @@ namespace sluice::agentlib {
 
 // The Gatekeeper's memory of its answers to the agent.
 struct AdmissionHistory {
-  AcceptedOffers accepted_offers;
-  RefusedOffers refused_offers;
-  std::uint64_t invited_ns = 0;  // the time of the first unanswered invitation, or 0
-  std::uint64_t answer_ns = 0;   // how long the agent last needed to follow an invitation
+  AcceptedOffers accepted_offers;  // the messages that the agent is expected to send
+  RefusedOffers refused_offers;    // tells the age of offers from release 0.2.0
+  std::uint64_t invited_ns = 0;    // the time of the first unanswered invitation, or 0
+  std::uint64_t answer_ns = 0;     // how long the agent last needed to follow an invitation
   // Until this time, late copies of the packets up to `refused_packet` are refused as well.
   std::uint64_t refused_until_ns = 0;
   std::uint32_t refused_packet = 0;
-  bool routes_tools = false;  // The agent has offered a routed tool call.
+  // The agent has offered a routed tool call, so accept frames to it announce support for those.
+  bool routes_tools = false;
+  // The rules for admitting the agent's requests and reporting their errors. Its first job sets
+  // kJobPolicy for good, which is correct because such agents of sluice-jobs send nothing else.
   RequestPolicy policy;
   bool may_run = false;  // Acknowledgements allow it to skip its next offer.
 };
@@ -32,6 +35,7 @@ struct AdmissionHistory {
 // The RequesterWatch's timers, and the list of open requests that it sends as a sign of life.
 struct Liveness {
   std::uint64_t check_ns = kNever;  // the earliest Request::check_ns
+  // When to send the next list, and to check the agent's silence.
   std::uint64_t list_due_ns = kNever;
   std::vector<std::uint64_t> list;  // transfer numbers in network byte order
   std::size_t listed = 0;           // This many entries of the list were sent.
@@ -42,16 +46,16 @@ struct Liveness {
 struct EarlyRecords {
   Fifo<std::pair<std::uint64_t, MessagePtr>> messages;  // in the order of their transfers
   std::size_t records = 0;                              // Each record of a batch counts.
-  std::uint64_t bytes = 0;
-  std::uint64_t next = 0;         // All transfers before this one have ended.
+  std::uint64_t bytes = 0;                              // the total size of `messages`
+  std::uint64_t next = 0;                               // All transfers before this one have ended.
   std::uint64_t last = 0;         // the latest transfer of which a piece was accepted
-  std::uint64_t due_ns = kNever;  // when the wait ends
+  std::uint64_t due_ns = kNever;  // when the records are delivered despite the gaps
 };
 
 struct Requester final : PeerExtension {
   static constexpr Slot kSlot = kServer;
 
-  ByTransfer<Request> requests;
+  ByTransfer<Request> requests;  // the agent's open requests, by transfer number
   AdmissionHistory history;
   Liveness liveness;
   EarlyRecords early;

@@ -18,6 +18,7 @@ class ServerSide {
              CallCounts& call_counts, EventQueue& events, PeerTransport& transport,
              const Access& access, ChildCalls& child_calls);
 
+  // The classes that connect the parts reach the members through these; see the descriptions below.
   Admission& admission() noexcept { return admission_; }
   Requests& requests() noexcept { return requests_; }
   Handlers& handlers() noexcept { return handlers_; }
@@ -52,17 +53,17 @@ class ServerSide {
   }
 
  private:
-  DrainState drain_;
-  Admission admission_;
-  Requests requests_;
-  Handlers handlers_;
-  StreamReceiver streams_;
-  Gatekeeper gatekeeper_;
-  RequesterWatch watch_;
-  MessageReceiver messages_;
-  PostReceiver posts_;
-  RecordReceiver records_;
-  Shutdown shutdown_;
+  DrainState drain_;          // how far the shutdown has come
+  Admission admission_;       // keeps handler slots, message queues, tickets and invitations
+  Requests requests_;         // owns the open requests, and sends their replies
+  Handlers handlers_;         // gives messages to the program, and takes their outcomes
+  StreamReceiver streams_;    // orders and joins the chunks of streamed requests
+  Gatekeeper gatekeeper_;     // accepts or refuses offers and new messages, and writes invitations
+  RequesterWatch watch_;      // sends lists of open requests, and cancels those of silent callers
+  MessageReceiver messages_;  // turns fragments into requests and one-way messages
+  PostReceiver posts_;        // receives unacknowledged datagrams and mirrored copies
+  RecordReceiver records_;    // puts ordered messages in order, and splits batches
+  Shutdown shutdown_;         // drains the server, and hands over to a successor
 };
 
 }  // namespace sluice::agentlib

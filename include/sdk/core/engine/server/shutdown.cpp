@@ -92,7 +92,6 @@ bool Shutdown::has_traffic(std::uint64_t now_ns) const {
   });
 }
 
-// Whether a message has arrived in part, and its sender is alive.
 bool Shutdown::is_receiving(const Peer& peer, std::uint64_t now_ns) {
   constexpr std::uint64_t kPausedNs = 2 * kNsPerSecond;
   if (!requester_of(peer).early.messages.empty() && now_ns < peer.heard_ns() + kPausedNs)
@@ -102,8 +101,6 @@ bool Shutdown::is_receiving(const Peer& peer, std::uint64_t now_ns) {
   });
 }
 
-// Whether a reply is on its way to an agent that is alive. One that ends in an error is not worth
-// waiting for: its reader may be slow.
 bool Shutdown::is_replying(const Peer& peer, std::uint64_t now_ns) {
   constexpr std::uint64_t kSilentNs = 3 * kNsPerSecond;
   if (now_ns >= peer.heard_ns() + kSilentNs) return false;

@@ -24,7 +24,8 @@ class Shutdown {
         handlers_(handlers),
         records_(records) {}
 
-  // Starts draining. Posts are accepted until `posts_until_ns`, which later calls can make earlier.
+  // Starts draining, and discards all tickets and invitations. Posts are accepted until
+  // `posts_until_ns`, which later calls can make earlier.
   void drain(std::uint64_t posts_until_ns, std::uint64_t now_ns);
   // Makes new requests wait at their senders for a successor, or ends that wait.
   void defer_requests(bool defers) noexcept { drain_.has_successor = defers; }
@@ -57,19 +58,23 @@ class Shutdown {
   void end_drain();
   // Returns true for 500 ms and two cluster round trips after the first finish().
   bool lingers(std::uint64_t now_ns) const noexcept;
+  // Returns whether the peer has an incomplete message other than a reply, or records that wait for
+  // earlier ones, and has been sending within the last 2 s.
   static bool is_receiving(const Peer& peer, std::uint64_t now_ns);
+  // Returns whether a reply is in flight to a peer that was heard within the last 3 s. A reply that
+  // ends in an error does not count, because its reader may be slow.
   static bool is_replying(const Peer& peer, std::uint64_t now_ns);
 
   const EngineInputs& inputs_;
-  Counters& tally_;
-  EventQueue& events_;
+  Counters& tally_;  // counts the requests that are returned or left unanswered, and warns at once
+  EventQueue& events_;  // gets SLUICE_EVENT_CANCELLED for the handlers that are given up
   PeerTransport& transport_;
   DrainState& drain_;
   Admission& admission_;
   Requests& requests_;
   Handlers& handlers_;
-  RecordReceiver& records_;
-  std::uint64_t check_ns_ = kNever;
+  RecordReceiver& records_;          // releases the out-of-order records when the drain ends
+  std::uint64_t check_ns_ = kNever;  // when advance() is due, which is every 5 ms during a drain
 };
 
 }  // namespace sluice::agentlib

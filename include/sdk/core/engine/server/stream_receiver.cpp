@@ -25,7 +25,6 @@ void StreamReceiver::start(Request& request, MessagePtr first) {
   input.parts.push_back(std::move(first));
 }
 
-// Whether there is room for a part of which nothing has arrived yet.
 bool StreamReceiver::has_room_for(const Request& request, std::uint32_t part, std::uint32_t size) {
   Input& input = *request.input;
   const bool is_next = part == input.next_part;

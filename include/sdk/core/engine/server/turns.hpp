@@ -44,12 +44,13 @@ class Turns {
     first.oldest_ns = std::min(first.oldest_ns, other.oldest_ns);
     return is_before;
   }
-  // Call this when the candidate is served.
+  // Call this when the candidate is served. Counts whether it has passed over the oldest one.
   void take(const First& first) noexcept {
     passed_ = first.turn.since_ns == first.oldest_ns ? 0 : passed_ + 1;
   }
 
  private:
+  // After the oldest entry was passed over this often in a row, age decides instead of priority.
   static constexpr std::uint32_t kMostPassed = 7;
 
   std::uint32_t passed_ = 0;
@@ -67,6 +68,7 @@ class MessageQueue {
     used_ |= 1U << priority;
     ++size_;
   }
+  // Returns the rank of the message whose turn it is, without removing that message.
   Turns::First first(const Turns& turns) const noexcept {
     Turns::First first;
     for (std::uint32_t left = used_; left != 0; left &= left - 1) {
@@ -75,6 +77,7 @@ class MessageQueue {
     }
     return first;
   }
+  // Removes the earliest message with this rank's priority, which must exist.
   MessagePtr pop(const Rank& first) {
     auto& level = levels_[first.priority];
     MessagePtr message = level.pop();
@@ -96,6 +99,7 @@ class MessageQueue {
     }
     return true;
   }
+  // Moves the messages that match to the end of `taken`.
   template <class Filter>
   void take_out(const Filter& is_meant, std::vector<MessagePtr>& taken) {
     const std::size_t before = taken.size();
@@ -110,6 +114,7 @@ class MessageQueue {
   }
 
  private:
+  // One queue for each priority, and one for invited requests.
   std::array<Fifo<MessagePtr, 1024>, Rank::kInvited + 1> levels_;
   std::uint32_t used_ = 0;  // bit n: levels_[n] is not empty
   std::size_t size_ = 0;
@@ -118,8 +123,8 @@ class MessageQueue {
 // An offer that was turned away, and keeps its turn while its sender waits.
 struct OfferTicket {
   Id from;
-  std::uint64_t transfer = 0;
-  Rank turn;
+  std::uint64_t transfer = 0;  // the offer's number, which the invitation repeats
+  Rank turn;                   // the call's priority, and when it began to wait at its sender
   // The ticket expires at this time, unless the offer is repeated.
   std::uint64_t until_ns = 0;
   // How long the sender needs to follow an invitation.
@@ -133,7 +138,7 @@ class TicketQueue {
   bool empty() const noexcept { return tickets_.empty(); }
   std::size_t size() const noexcept { return tickets_.size(); }
 
-  // Adds a ticket, or renews it.
+  // Adds a ticket. A known one keeps its position, and gets the new `until_ns` and `answer_ns`.
   void add(const OfferTicket& ticket) {
     const auto [known, is_new] = orders_.try_emplace(
         {ticket.from, ticket.transfer}, ticket.turn.priority, ticket.turn.since_ns, ++added_);
@@ -147,12 +152,14 @@ class TicketQueue {
     for (auto at = orders_.lower_bound({from, first}); at != end; at = orders_.erase(at))
       tickets_.erase(at->second);
   }
+  // Removes the expired tickets.
   void remove_old(std::uint64_t now_ns) {
     std::erase_if(tickets_, [&](const auto& one) {
       const OfferTicket& ticket = one.second;
       return now_ns >= ticket.until_ns && orders_.erase({ticket.from, ticket.transfer}) != 0;
     });
   }
+  // Returns the rank of the ticket whose turn it is, without removing that ticket.
   Turns::First first(const Turns& turns) const noexcept {
     Turns::First first;
     for (auto at = tickets_.begin(); at != tickets_.end();) {
@@ -162,6 +169,7 @@ class TicketQueue {
     }
     return first;
   }
+  // Returns the oldest ticket with this rank's priority, which must exist.
   const OfferTicket& at(const Rank& first) const noexcept {
     return tickets_.lower_bound({first.priority, 0, 0})->second;
   }
@@ -171,7 +179,7 @@ class TicketQueue {
 
   std::map<Order, OfferTicket> tickets_;
   std::map<std::pair<Id, std::uint64_t>, Order> orders_;  // by sender and transfer
-  std::uint64_t added_ = 0;
+  std::uint64_t added_ = 0;  // the latest serial number, which orders tickets of equal rank
 };
 
 }  // namespace sluice::agentlib

@@ -25,13 +25,16 @@ class Acknowledgements {
     if (frame.packet.get() != 0) packets_.add(frame.packet.get());
     is_due_ = true;
   }
+  // Makes an acknowledgement due, so that the peer's next turn sends it.
   void send_now() noexcept { is_due_ = true; }
   bool is_due() const noexcept { return is_due_; }
   // Returns when the delayed acknowledgement becomes due, or kNever if there is none.
   std::uint64_t next_ns() const noexcept { return due_ns_; }
+  // Makes the delayed acknowledgement due if its time has come.
   void advance(std::uint64_t now_ns) noexcept { is_due_ |= now_ns >= due_ns_; }
   const PacketWindow& packets() const noexcept { return packets_; }
-  // Call this when a frame has carried packets().
+  // Call this when a frame has carried packets(). Nothing is due afterwards, unless accept frames
+  // wait.
   void mark_sent() noexcept {
     first_unacknowledged_ = 0;
     if (!accepts_.empty()) return;
@@ -50,6 +53,7 @@ class Acknowledgements {
   }
   void clear_accepts() noexcept { accepts_.clear(); }
   std::size_t accept_count() const noexcept { return accepts_.size(); }
+  // Removes the newest queued accept frame, and returns its transfer number.
   std::uint64_t pop_accept() noexcept {
     const std::uint64_t transfer = accepts_.back();
     accepts_.pop_back();
@@ -63,13 +67,15 @@ class Acknowledgements {
   }
 
  private:
+  // Adds the number to `packets_`. If that would push out unacknowledged packets, or the packet is
+  // very late, these go to `overflow_`.
   void add_packet(std::uint32_t packet);
 
-  PacketWindow packets_;
-  Fifo<PacketWindow> overflow_;
-  std::vector<std::uint64_t> accepts_;
+  PacketWindow packets_;                // which of the latest 64 packets have arrived
+  Fifo<PacketWindow> overflow_;         // at most 64 windows, each of which needs its own frame
+  std::vector<std::uint64_t> accepts_;  // the transfer numbers of the queued accept frames
   std::uint64_t due_ns_ = kNever;
-  std::uint32_t first_unacknowledged_ = 0;  // The packet number is 0 if all are acknowledged.
+  std::uint32_t first_unacknowledged_ = 0;  // the lowest packet since mark_sent(), or 0
   bool is_due_ = false;
 };
 

@@ -18,7 +18,8 @@ class DatagramLimit {
  public:
   explicit DatagramLimit(const EngineInputs& inputs) : inputs_(inputs) {}
 
-  // `jumbo_bytes` replaces the limit of the local interface if it is larger.
+  // Returns the lower of the local interface's limit and the routers' one. `jumbo_bytes` replaces
+  // the limit of the local interface if it is larger.
   std::uint32_t datagram_bytes(std::uint32_t jumbo_bytes = 0) const noexcept {
     return std::min(std::max(inputs_.options.datagram_bytes, jumbo_bytes), path_bytes_);
   }
@@ -52,14 +53,15 @@ class DatagramLimit {
   void note_path(const PathSize& path) noexcept {
     narrow_until_ns_ = std::max(narrow_until_ns_, path.until_ns());
   }
+  // Returns whether such a limit still holds for any peer. Offers are then kept short.
   bool is_any_path_narrow(std::uint64_t now_ns) const noexcept { return now_ns < narrow_until_ns_; }
 
  private:
   const EngineInputs& inputs_;
-  std::uint32_t path_bytes_ = UINT32_MAX;
-  std::uint32_t rejected_bytes_ = 0;
-  std::uint64_t expires_ns_ = kNever;
-  std::uint64_t narrow_until_ns_ = 0;
+  std::uint32_t path_bytes_ = UINT32_MAX;  // the limit that follows from the routers' reports
+  std::uint32_t rejected_bytes_ = 0;       // the size of the latest rejected datagram
+  std::uint64_t expires_ns_ = kNever;  // when `path_bytes_` is lifted, 10 minutes after a report
+  std::uint64_t narrow_until_ns_ = 0;  // when the last limit from note_path() expires
 };
 
 }  // namespace sluice::agentlib

@@ -116,7 +116,6 @@ void FrameWriter::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& 
     message.source->write_options(insert_options(out, message.option_bytes));
 }
 
-// Writes the fields that concern the piece, and returns its bytes.
 Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f,
                               std::uint64_t now_ns) {
   const Outgoing& message = *piece.message;

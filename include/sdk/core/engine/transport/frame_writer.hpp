@@ -29,12 +29,17 @@ class FrameWriter {
         size_limit_(size_limit),
         throttle_(throttle) {}
 
-  // Writes the peer's next datagram. Returns false if it has nothing that may be sent now.
+  // Writes the peer's next datagram. Returns false if it has nothing that may be sent now. The
+  // order is overflow acknowledgements, accept frames, a probe, fragments, an echo request, and a
+  // plain acknowledgement.
   bool write_next(Peer& peer, Datagram& out, std::uint64_t now_ns);
-  // Starts a datagram. With a `peer`, the frame also acknowledges that peer's packets.
+  // Resets the datagram, and writes this agent's identity, time, credit and features. With a
+  // `peer`, the frame also acknowledges that peer's packets, which then need no other frame.
   void write_head(Datagram& out, const Id& to, FrameKind kind, Peer* peer, std::uint64_t now_ns);
+  // Writes a refuse frame, which acknowledges nothing.
   void write_refusal(const Refusal& refusal, Datagram& out, std::uint64_t now_ns);
-  // Makes room for header options in a complete datagram, and returns the bytes to be filled.
+  // Makes room for header options in a complete datagram, and returns the bytes to be filled. The
+  // frame and the payload are copied into a buffer that lives until release_buffers().
   std::span<std::byte> insert_options(Datagram& out, std::size_t option_bytes);
   // Frees the copies to which the bodies of earlier datagrams may point.
   void release_buffers() noexcept { buffers_.clear(); }
@@ -45,19 +50,28 @@ class FrameWriter {
   bool take_terms_request() noexcept { return std::exchange(needs_terms_, false); }
 
  private:
+  // Takes the next fragment from the peer's Sender, which counts it as in flight, or returns
+  // nullopt if the pacing or the window allows none. Under a rate limit, it delays the following
+  // fragment, unless this one is of a reply. It also tells `size_limit_` of a narrow path.
   std::optional<Sender::Piece> next_piece(Peer& peer, std::uint64_t now_ns);
+  // Writes the fragment's whole datagram, with the header options if it is a message's first one.
+  // Counts a retransmission.
   void write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out, std::uint64_t now_ns);
+  // Writes the frame fields that describe the fragment, lets the MessageSource add its own, and
+  // returns the fragment's payload.
   static Bytes fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f, std::uint64_t now_ns);
-  // Appends further small messages to the datagram that contains `first`.
+  // Appends further small messages to the datagram that contains `first`, if the router's terms
+  // allow that. It also requests those terms.
   void coalesce(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns);
 
   const EngineInputs& inputs_;
-  Counters& tally_;
-  const PeerTable& peers_;
+  Counters& tally_;         // counts only retransmitted fragments
+  const PeerTable& peers_;  // supplies the credit that each frame states
   DatagramLimit& size_limit_;
-  Throttle& throttle_;
-  std::vector<Block> buffers_;
-  std::uint32_t missed_chances_ = 0;  // How often the terms have prevented coalescing.
+  Throttle& throttle_;          // paces the fragments that are not replies
+  std::vector<Block> buffers_;  // the bodies of datagrams with options or several frames
+  // How often the terms have prevented coalescing. Every 64th time requests them again.
+  std::uint32_t missed_chances_ = 0;
   bool needs_terms_ = false;
 };
 

@@ -21,6 +21,7 @@ namespace sluice::agentlib {
 // The base of what a higher layer stores for each peer. The transport only owns it.
 class PeerExtension {
  public:
+  // Each layer has one position in a Peer, which its extension names as `kSlot`.
   enum Slot : std::uint8_t { kCaller, kServer, kSlotCount };
   virtual ~PeerExtension() = default;
 };
@@ -32,6 +33,7 @@ class Peer {
   Peer& operator=(const Peer&) = delete;
 
   const Id& id() const noexcept { return id_; }
+  // These hold the outgoing messages, the incomplete incoming ones, and the acknowledgements owed.
   Sender& sender() noexcept { return sender_; }
   const Sender& sender() const noexcept { return sender_; }
   Reassembler& incoming() noexcept { return incoming_; }
@@ -72,11 +74,13 @@ class Peer {
   const std::shared_ptr<const PeerIdentity>& identity() const noexcept { return identity_; }
   // Returns the number that identifies the peer's process, or 0 before its first frame.
   std::uint64_t incarnation() const noexcept { return incarnation_; }
-  // Returns true if this replaces an earlier process, whose packets and features are forgotten.
+  // Records the peer's process. Returns true if it replaces an earlier one, whose packets, finished
+  // transfers and features are then forgotten.
   bool set_incarnation(std::uint64_t incarnation);
   // Returns when the latest frame arrived, or else when the peer was added.
   std::uint64_t heard_ns() const noexcept { return heard_ns_; }
-  // Call this for each frame from the peer's current process.
+  // Call this for each frame from the peer's current process. Updates heard_ns() and identity(),
+  // and resets missing_ns() and the count of echoes.
   void note_frame(const PeerIdentity* identity, std::uint64_t now_ns) {
     heard_ns_ = now_ns;
     missing_ns_ = 0;
@@ -119,7 +123,9 @@ class Peer {
   void reset_idle_timeout() noexcept { idle_timeout_ns_ = 0; }
   // Returns for how long the peer is asked to tolerate this agent's silence, or 0 for the default.
   std::uint32_t requested_timeout_s() const noexcept { return requested_timeout_s_; }
-  // Call this before sending a message whose sender tolerates this much silence.
+  // Call this before sending a message whose sender tolerates this much silence. Above the default,
+  // it raises requested_timeout_s() and requests a frame that announces it. A value that was left
+  // from calls that have ended is reset first.
   void request_timeout(std::uint64_t silence_ns) noexcept;
   // Returns for how long an incomplete message waits for its next fragment.
   std::uint64_t reassembly_timeout_ns() const noexcept {
@@ -158,10 +164,12 @@ class Peer {
   bool recognised_before(std::uint64_t timestamp_ns) const noexcept {
     return recognised_ns_ != 0 && timestamp_ns > recognised_ns_;
   }
-  // Call this after each offer. Returns true if the peer has ignored accept frames for long.
+  // Call this after each offer. Counts an accept frame to a peer of release 0.2.0, and returns true
+  // once the peer has ignored 8 of them over at least 2 s.
   bool count_ignored_accept(std::uint64_t now_ns) noexcept;
   void reset_ignored_accepts() noexcept { ignored_accepts_ = 0; }
-  // Call this when this agent takes a new incarnation. Abandons the incomplete messages.
+  // Call this when this agent takes a new incarnation. Marks the incomplete incoming messages other
+  // than replies as abandoned, and forgets that the peer has recognised this agent.
   void note_own_restart();
 
  private:
@@ -196,12 +204,12 @@ class Peer {
   std::uint64_t missing_ns_ = 0;
   std::uint64_t idle_timeout_ns_ = 0;
   std::uint64_t echo_ns_ = 0;
-  std::uint64_t recognised_ns_ = 0;
-  std::uint64_t first_ignored_ns_ = 0;
-  std::uint32_t ignored_accepts_ = 0;
-  std::uint32_t features_ = 0;
+  std::uint64_t recognised_ns_ = 0;  // the peer's timestamp when it first named this process, or 0
+  std::uint64_t first_ignored_ns_ = 0;  // when the first of `ignored_accepts_` was queued
+  std::uint32_t ignored_accepts_ = 0;   // accept frames since the peer last named this process
+  std::uint32_t features_ = 0;          // the peer's agent_feature bits and its jumbo size
   std::uint32_t requested_timeout_s_ = 0;
-  std::uint8_t echoes_ = 0;
+  std::uint8_t echoes_ = 0;  // echo replies from a peer that has never sent a frame
   bool knows_features_ = false;
   bool owes_replies_ = false;
   Pending pending_;

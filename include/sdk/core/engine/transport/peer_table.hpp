@@ -46,7 +46,8 @@ class PeerTable {
         peers_, [&](const auto& one) { return matches(std::as_const(*one.second)); });
   }
 
-  // Queues the peer for a turn to send, after which its timer is set again.
+  // Queues the peer for a turn to send, after which its timer is set again. This also updates
+  // whether the peer shares in credit(), which it does while it owes replies or fragments.
   void schedule(Peer& peer);
   // Returns the peer whose turn it is, or null.
   Peer* current() noexcept { return ready_.empty() ? nullptr : ready_.front(); }
@@ -55,9 +56,12 @@ class PeerTable {
     if (ready_.size() > 1 && current()->sender().ends_turn(sent.head_bytes + sent.body.size()))
       rotate();
   }
-  // Call this when current() has nothing more to send. Its timer fires by `latest_ns`.
+  // Call this when current() has nothing more to send. Removes it from the queue, and sets its
+  // timer to its next deadline or to `latest_ns`, whichever is earlier. Without either, the timer
+  // fires when the peer can be forgotten.
   void end_turn(std::uint64_t latest_ns);
 
+  // Returns a time that is not later than the first peer's timer, or kNever.
   std::uint64_t next_ns() const noexcept { return timers_.next_ns(); }
   // Returns a peer whose timer has expired, or null. Schedule or remove that peer afterwards.
   Peer* take_due(std::uint64_t now_ns) { return timers_.take_due(now_ns); }
@@ -66,26 +70,29 @@ class PeerTable {
   std::uint16_t credit() const noexcept;
 
  private:
+  // A peer with its timer and this table's flags.
   struct Entry : Peer, Timed {
     using Peer::Peer;
     bool is_ready = false;     // It is in ready_.
     bool is_expected = false;  // It is counted in expected_senders_.
   };
 
+  // Searches the map, and caches the result, which may be null, in `last_found_`.
   Peer* look_up(const Id& id) const;
   // Moves current() to the back of the queue.
   void rotate();
 
   const EngineInputs& inputs_;
-  MemoryBudget& memory_;
+  MemoryBudget& memory_;  // is only passed to new peers, for their incoming messages
   std::unordered_map<Id, std::unique_ptr<Entry>, IdHash> peers_;
   mutable Peer* last_found_ = nullptr;
   Timers<Entry> timers_;
-  Fifo<Entry*> ready_;
-  // The numbers with which a new peer starts.
+  Fifo<Entry*> ready_;  // the peers that wait for a turn to send
+  // The numbers with which a new peer starts. They stay above those of all forgotten peers, which
+  // would ignore a number that is used again.
   std::uint64_t first_transfer_ = 1;
   std::uint32_t first_packet_ = 1;
-  std::uint32_t expected_senders_ = 0;
+  std::uint32_t expected_senders_ = 0;  // the number of peers among which credit() is divided
 };
 
 }  // namespace sluice::agentlib

@@ -52,7 +52,8 @@ class PeerTransport {
   bool is_rate_limited() const noexcept { return throttle_.is_on(); }
   const Interruptions& interruptions() const noexcept { return interruptions_; }
 
-  // Asks an agent for an acknowledgement, which also states its features.
+  // Asks an agent for an acknowledgement, which also states its features. An unknown agent becomes
+  // a peer.
   void probe(const Id& agent, std::uint64_t now_ns);
   // Tells the peer reliably that the message or its reply is no longer wanted.
   void send_cancel(Peer& peer, std::uint64_t transfer);
@@ -61,16 +62,19 @@ class PeerTransport {
   // Sends the delayed acknowledgements without waiting any longer.
   void flush_acknowledgements();
   // Runs the peer's loss and acknowledgement timers. Returns whether a retransmission timed out.
+  // After three timeouts without any frame from the peer, it also requests an echo.
   bool advance(Peer& peer, std::uint64_t now_ns);
   // Drops the peer's outgoing replies, chunks and cancellations. Returns the transfers of this
-  // agent that have lost a chunk.
+  // agent that have lost a chunk. Dropped replies are counted for a warning.
   std::vector<std::uint64_t> drop_followups(Peer& peer);
+  // Records that no router answers at this time, which extends the timeouts of calls and requests.
   void note_outage(std::uint64_t now_ns) noexcept { interruptions_.outage_ns = now_ns; }
-  // Call this when a timer fires. A very late one shows that the process was suspended.
+  // Call this when a timer fires. If it is 500 ms late, interruptions() records a suspension.
   void note_timer(std::uint64_t due_ns, std::uint64_t now_ns) noexcept;
 
-  // Checks a frame from an unknown process. Returns its peer, or null if the frame is to be
-  // ignored. `expects_list` allows a list of open requests as an agent's first frame.
+  // Checks a frame from an unknown process. Returns its peer, which the rules may add, or null if
+  // the frame is to be ignored. A frame with a stale timestamp or from a superseded process is
+  // counted, and may be refused.
   Peer* admit_sender(const Envelope& envelope, const Frame& frame, FirstFrameRules rules,
                      std::uint64_t now_ns);
   // Reads the features that a frame states, or asks for them if they are needed.
@@ -84,32 +88,39 @@ class PeerTransport {
       peer.request_probe();  // A quick reply has replaced the acknowledgement with the features.
     }
   }
-  // Reads the acknowledgement in a frame that names this agent's process, and appends the messages
-  // that have now arrived completely.
+  // Reads the credit and the acknowledgement in a frame that names this agent's process. Moves the
+  // messages that are now completely acknowledged from the peer's Sender to `arrived`.
   static void take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
                                    std::uint64_t now_ns, Sender::Arrived& arrived);
-  // Handles the refusal of a fragment. Returns its message if the sender must decide what follows.
+  // Marks a refused fragment for retransmission, after a pause if the peer is busy. Returns its
+  // message, so that the owner can end it. Returns null if the message has ended, if the peer has
+  // restarted, or if a reply or chunk only has to wait for room.
   static Outgoing* take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
-  // Acknowledges a cancellation, and drops the fragments of its message.
+  // Acknowledges a cancellation, and drops the fragments of its message. The transfer counts as
+  // finished, so later copies are ignored.
   static void take_cancel(Peer& peer, const Frame& frame);
   // Handles a router's notice that the packet in `about` was not delivered. Returns the packet's
-  // message, or null if that has ended.
+  // message, or null if that has ended. The packet will be sent again. Depending on the reason, the
+  // message pauses, the window shrinks, or the agent slows down.
   Outgoing* take_notice(Peer& peer, std::uint32_t packet, const Envelope& about,
                         NoticeReason reason, std::uint64_t now_ns);
-  // Slows the agent down, because a rate limit has dropped the datagram with this envelope.
+  // Slows the agent down, because a rate limit has dropped the datagram with this envelope. It also
+  // records the interruption, which extends timeouts.
   void take_rate_limit(const Envelope& about, std::uint64_t now_ns);
 
   // Returns whether the datagram's timestamp is so far off that it may be a replay.
   bool is_stale(const Envelope& envelope, std::uint64_t now_ns) const noexcept;
-  // Refuses a frame that was sent to another process of this agent. Returns whether it did.
+  // Queues the refusal kRestarted if the frame expects an answer from another process of this
+  // agent. Returns whether it did.
   bool refuse_earlier(const Id& from, const Frame& frame);
   // Returns whether a frame for which is_superseded() holds names a plausible later process.
   bool believes_superseded(const Frame& frame, std::uint64_t now_ns) const noexcept;
-  // Takes an incarnation later than `known`. An agent with open calls does so only rarely, and
-  // otherwise returns false.
+  // Takes an incarnation later than `known`. With `has_calls`, it does nothing and returns false
+  // within 30 s of the previous renewal.
   bool renew_incarnation(std::uint64_t known, bool has_calls, std::uint64_t now_ns) noexcept;
 
-  // Changes the encryption mode, and tells the peers.
+  // Changes the encryption mode, the announced features and the room that datagrams leave for
+  // encryption, and tells the peers.
   void set_seal(Seal seal);
   // Returns whether the agent can encrypt, or nullopt if its current process has not said so yet.
   std::optional<bool> peer_seals(const Id& agent) const noexcept;
@@ -117,15 +128,18 @@ class PeerTransport {
   bool is_established(const Peer& peer, std::uint64_t now_ns) const noexcept;
 
  private:
-  // Tells an earlier process of the peer that it is superseded.
+  // Tells an earlier process of the peer that it is superseded. If the frame refuses a packet, that
+  // packet is sent again after a pause.
   void refuse_older(Peer& peer, Frame frame, std::uint64_t now_ns);
 
   EngineInputs& inputs_;
+  // Counts timeouts, stale frames and dropped replies, and is passed to `refusals_` and `writer_`.
   Counters& tally_;
   PeerTable peers_;
-  Throttle throttle_;
-  DatagramLimit size_limit_{inputs_};
-  Refusals refusals_{tally_};
+  Throttle throttle_;  // slows offers and fragments down under a router's rate limit
+  DatagramLimit size_limit_{inputs_};  // the largest datagram to any peer
+  Refusals refusals_{tally_};          // the refuse frames that wait to be sent
+  // Builds the outgoing datagrams.
   FrameWriter writer_{inputs_, tally_, peers_, size_limit_, throttle_};
   Interruptions interruptions_;
   std::uint64_t renewed_ns_ = 0;  // when the incarnation last changed

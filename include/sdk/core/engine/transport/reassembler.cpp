@@ -77,7 +77,6 @@ Assembled Reassembler::extend(Incoming& incoming, const Received& in, const Fram
   return {refused == RefuseReason::kNone ? std::move(whole) : nullptr, refused};
 }
 
-// Replaces a compressed message by its content. Returns the reason if that fails.
 RefuseReason Reassembler::decompress(MessagePtr& message) {
   const Bytes compressed(message->bytes(), message->size);
   const auto size = expanded_size(compressed);

@@ -23,15 +23,15 @@ struct Incoming {
   std::uint64_t transfer = 0;
   std::uint32_t part = 0;  // numbers the chunks of a stream from 0
   bool is_reply = false;
-  MessagePtr message;
+  MessagePtr message;         // has the full size, and is filled as fragments arrive
   Ranges have;                // the bytes that have arrived
   std::uint64_t last_ns = 0;  // when the latest fragment arrived
 };
 
 // The result of adding a fragment. If neither field is set, more fragments are needed.
 struct Assembled {
-  MessagePtr message;
-  RefuseReason refused = RefuseReason::kNone;
+  MessagePtr message;                          // the complete, decompressed message
+  RefuseReason refused = RefuseReason::kNone;  // why the fragment must be refused
 };
 
 // Returns whether the fragment is shorter than its message. Such fragments are acknowledged at
@@ -94,6 +94,7 @@ class Reassembler {
   void finish(std::uint64_t transfer) noexcept {
     finished_[window_of(transfer)].add(transfer & ~kCallTransfer);
   }
+  // Returns whether the transfer was finished or abandoned, or is too old to be remembered.
   bool is_finished(std::uint64_t transfer) const noexcept {
     return finished_[window_of(transfer)].has(transfer & ~kCallTransfer);
   }
@@ -105,7 +106,7 @@ class Reassembler {
   // sender would take their acknowledgement for delivery.
   void abandon(std::uint64_t transfer);
   bool is_abandoned(std::uint64_t transfer) const noexcept;
-  // Call this when the peer has restarted.
+  // Forgets the finished and abandoned transfers. Call this when the peer has restarted.
   void forget_transfers() noexcept {
     finished_ = {};
     abandoned_.clear();
@@ -115,26 +116,37 @@ class Reassembler {
   static bool is_reply(const Frame& frame) noexcept {
     return (frame.flags & frame_flag::kReply) != 0;
   }
+  // Returns whether the fragment is of a whole message or a first chunk, and not of a reply.
   static bool starts_transfer(const Frame& frame) noexcept {
     return (frame.flags & (frame_flag::kReply | frame_flag::kPart)) == 0;
   }
+  // Returns the number of the fragment's chunk, which is 0 for a whole message.
   static std::uint32_t part_of(const Frame& frame) noexcept {
     return starts_transfer(frame) ? 0 : frame.extra.get();
   }
-  // Transfers with the bit kCallTransfer have a number space of their own.
+  // Returns the index into `finished_`. Transfers that were numbered as offers have the bit
+  // kCallTransfer, and a number space of their own.
   static std::size_t window_of(std::uint64_t transfer) noexcept {
     return (transfer & kCallTransfer) != 0 ? 1 : 0;
   }
+  // Allocates a message for the first fragment that arrives, and adds it to the memory budget.
+  // Returns it decompressed if it is complete, and otherwise keeps it in `partial_`. Refuses a
+  // message that is too large or damaged, or for which there is no room.
   Assembled begin(const Received& in, const Frame& frame, bool has_room, std::uint64_t now_ns);
+  // Copies a further fragment into its message. A complete message leaves `partial_`, and is
+  // returned decompressed. Refuses an inconsistent fragment as kAbandoned. A plaintext fragment
+  // removes the message's identity.
   Assembled extend(Incoming& incoming, const Received& in, const Frame& frame, bool rejects_mixed,
                    std::uint64_t now_ns);
+  // Replaces a compressed message by its content, and adjusts the memory budget. Returns kNone, or
+  // else kDamaged, kTooLarge, or kBusy if memory is short.
   RefuseReason decompress(MessagePtr& message);
 
   MemoryBudget& memory_;
   const std::shared_ptr<const PeerIdentity>& identity_;
   std::vector<Incoming> partial_;
-  std::array<TransferWindow, 2> finished_;
-  std::vector<std::uint64_t> abandoned_;
+  std::array<TransferWindow, 2> finished_;  // the latest 256 transfers of each number space
+  std::vector<std::uint64_t> abandoned_;    // the latest 256 abandoned transfers
 };
 
 }  // namespace sluice::agentlib

@@ -13,9 +13,9 @@ namespace sluice::agentlib {
 
 struct Refusal {
   Id to;
-  std::uint64_t transfer = 0;
-  std::uint32_t heard = 0;   // the low half of the receiver's incarnation
-  std::uint32_t packet = 0;  // The number is 0 if an offer is refused.
+  std::uint64_t transfer = 0;  // the refused message or offer; 0 in the announcement of a successor
+  std::uint32_t heard = 0;     // the low half of the incarnation of `to`
+  std::uint32_t packet = 0;    // the refused packet, or 0 if an offer is refused
   RefuseReason reason = RefuseReason::kNone;
   std::uint16_t type = 0;  // a busy_type or a denied_type
 };
@@ -29,7 +29,8 @@ class Refusals {
               std::uint16_t type = 0);
   // Counts the refusal as kRefusedFull if the reason is kBusy, and otherwise as kRefusedOther.
   void refuse(const Id& to, const Frame& frame, RefuseReason reason);
-  // Refuses a frame whose sender is not authorised. `why` is a denied_type.
+  // Refuses a frame whose sender is not authorised, and counts it as kRefusedCaller. `why` is a
+  // denied_type. The reason is kDenied, or kNoKey for plaintext, which older releases understand.
   void deny(const Id& to, const Frame& frame, std::uint16_t why);
   // Adds a refusal without counting it, even if the queue is full.
   void push(const Refusal& refusal) { queue_.push(refusal); }

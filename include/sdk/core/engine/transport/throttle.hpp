@@ -15,14 +15,16 @@ class Throttle {
   bool is_on() const noexcept { return gap_ns_ != 0; }
 
   // Call this when a router reports that it has dropped a datagram that was sent at `sent_ns`.
+  // Starts or doubles the gap, unless that datagram was sent before the previous doubling.
   void dropped(std::uint64_t sent_ns, std::uint64_t now_ns) noexcept {
     dropped_ns_ = now_ns;
     if (is_on() && sent_ns < slowed_ns_) return;
     gap_ns_ = std::clamp(2 * gap_ns_, kLeastNs, kMostNs);
     slowed_ns_ = eased_ns_ = now_ns;
   }
-  // Call this for each datagram that is sent while is_on(). `next_ns`: when it was allowed; becomes
-  // the time for the next one.
+  // Call this for each datagram that is sent while is_on(). Advances `next_ns`, the earliest time
+  // for the next datagram, by the gap. It also shrinks the gap every 10 ms, and turns the throttle
+  // off when the gap is tiny or the drops have stopped.
   void sent(std::uint64_t& next_ns, std::uint64_t now_ns) noexcept {
     constexpr std::uint64_t kEaseNs = 10 * kNsPerMs;
     if (now_ns >= eased_ns_ + kEaseNs) {
@@ -35,13 +37,13 @@ class Throttle {
   }
 
  private:
-  static constexpr std::uint64_t kLeastNs = 4000;
+  static constexpr std::uint64_t kLeastNs = 4000;  // The first and the largest gap.
   static constexpr std::uint64_t kMostNs = 250 * kNsPerMs;
 
-  std::uint64_t gap_ns_ = 0;
-  std::uint64_t dropped_ns_ = 0;
-  std::uint64_t slowed_ns_ = 0;
-  std::uint64_t eased_ns_ = 0;
+  std::uint64_t gap_ns_ = 0;      // the time between datagrams, or 0 while the throttle is off
+  std::uint64_t dropped_ns_ = 0;  // when the latest drop was reported
+  std::uint64_t slowed_ns_ = 0;   // when the gap last doubled
+  std::uint64_t eased_ns_ = 0;    // when the gap last shrank or doubled
 };
 
 }  // namespace sluice::agentlib
