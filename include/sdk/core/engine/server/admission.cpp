@@ -235,9 +235,7 @@ void Admission::prolong(const Id& from, std::uint64_t transfer, std::uint64_t no
     open->ticket.until_ns = now_ns + Pace::kLongNs;
 }
 
-void Admission::arrived(Message& message, std::uint64_t transfer, std::uint64_t now_ns) {
-  message.turn = {now_ns, static_cast<std::uint8_t>(message.priority)};
-  if (invitations_.empty()) return;
+void Admission::end_invitation(Message& message, std::uint64_t transfer) {
   const auto open = find(message.sender(), transfer);
   if (open == invitations_.end()) return;
   if (!policy_of(message).needs_free_slot || open->holds != Invitation::Holds::kNothing)

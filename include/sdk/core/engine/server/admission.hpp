@@ -107,7 +107,10 @@ class Admission {
   void prolong(const Id& from, std::uint64_t transfer, std::uint64_t now_ns) noexcept;
   // Call this when a message is complete. Sets Message::turn. If the message was invited, this ends
   // the invitation, and usually ranks the message before all others.
-  void arrived(Message& message, std::uint64_t transfer, std::uint64_t now_ns);
+  void arrived(Message& message, std::uint64_t transfer, std::uint64_t now_ns) {
+    message.turn = {now_ns, static_cast<std::uint8_t>(message.priority)};
+    if (!invitations_.empty()) end_invitation(message, transfer);
+  }
   // Whether take_invitation() has something to do.
   bool is_due() const noexcept { return is_due_; }
   bool has_tickets() const noexcept { return ticket_count_ != 0; }
@@ -212,6 +215,9 @@ class Admission {
   bool invite_any_ahead(const Turns::First& first, std::uint64_t now_ns);
   // Returns the agent's invitation with this number, or the end of `invitations_`.
   Invitations::iterator find(const Id& from, std::uint64_t transfer) noexcept;
+  // Drops the message's invitation, if it has one, and gives the message the rank kInvited. A
+  // request that needs a free slot gets that rank only if something was reserved for it.
+  void end_invitation(Message& message, std::uint64_t transfer);
   // Erases an invitation, frees what it has reserved, and makes is_due() true. Returns the next
   // one.
   Invitations::iterator drop(Invitations::iterator invitation);
