@@ -1,5 +1,5 @@
-// The authenticated identity of the agent at the other end of an encrypted channel. A Caller never
-// changes, so any thread may read it.
+// The authenticated identity of the agent at the other end of an encrypted channel. A PeerIdentity
+// never changes, so any thread may read it.
 #pragma once
 
 #include <cstdint>
@@ -16,14 +16,16 @@ struct PassClaims;
 namespace sluice::agentlib {
 
 // Implements the C API's sluice_caller. Each message from the channel shares ownership of it.
-class Caller : public sluice_caller, public std::enable_shared_from_this<Caller> {
+class PeerIdentity : public sluice_caller, public std::enable_shared_from_this<PeerIdentity> {
  public:
   // `its_user` is empty unless the agent acts for a signed-in user.
-  Caller(std::string its_name, std::string its_user,
-         std::shared_ptr<const agent::PassClaims> claims, bool is_readable, std::uint64_t until_s);
-  Caller(const Caller&) = delete;
-  Caller& operator=(const Caller&) = delete;
+  PeerIdentity(std::string its_name, std::string its_user,
+               std::shared_ptr<const agent::PassClaims> claims, bool is_readable,
+               std::uint64_t until_s);
+  PeerIdentity(const PeerIdentity&) = delete;
+  PeerIdentity& operator=(const PeerIdentity&) = delete;
 
+  // Returns the verified contents of the agent's pass.
   const agent::PassClaims& claims() const noexcept { return *claims_; }
   // Returns whether the agent's pass restricts what the agent may call.
   bool limits_calls() const noexcept { return limits_calls_; }
@@ -33,6 +35,7 @@ class Caller : public sluice_caller, public std::enable_shared_from_this<Caller>
   bool is_readable() const noexcept { return is_readable_; }
 
  private:
+  // The C strings of sluice_caller point into these three. `pass_id_` is the pass's id as text.
   std::string name_;
   std::string user_;
   std::string pass_id_;
@@ -46,7 +49,7 @@ class Caller : public sluice_caller, public std::enable_shared_from_this<Caller>
 class ReplicaAuthorizer {
  public:
   // Returns whether the agent may serve the capability. `member` is null in plaintext.
-  virtual bool may_serve(const Caller* member, std::string_view capability) const = 0;
+  virtual bool may_serve(const PeerIdentity* member, std::string_view capability) const = 0;
 
  protected:
   ~ReplicaAuthorizer() = default;

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sdk/core/engine/server/request_policy.hpp"
+
 namespace sluice::agentlib {
 namespace {
 
@@ -147,7 +149,6 @@ void Admission::fill_and_invite(std::uint64_t now_ns) {
   }
 }
 
-// Invites the request whose turn it is, if it could begin soon after its arrival.
 bool Admission::invite_next(std::uint64_t now_ns) {
   if (is_blocked_ || invitations_.size() >= kMostInvitations ||
       !backlog_.takes_more(invitations_.size(), now_ns)) {
@@ -234,12 +235,10 @@ void Admission::prolong(const Id& from, std::uint64_t transfer, std::uint64_t no
     open->ticket.until_ns = now_ns + Pace::kLongNs;
 }
 
-void Admission::arrived(Message& message, std::uint64_t transfer, std::uint64_t now_ns) {
-  message.turn = {now_ns, static_cast<std::uint8_t>(message.priority)};
-  if (invitations_.empty()) return;
+void Admission::end_invitation(Message& message, std::uint64_t transfer) {
   const auto open = find(message.sender(), transfer);
   if (open == invitations_.end()) return;
-  if (!needs_free_slot(message) || open->holds != Invitation::Holds::kNothing)
+  if (!policy_of(message).needs_free_slot || open->holds != Invitation::Holds::kNothing)
     message.turn.priority = Rank::kInvited;
   drop(open);
 }

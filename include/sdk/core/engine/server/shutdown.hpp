@@ -24,14 +24,17 @@ class Shutdown {
         handlers_(handlers),
         records_(records) {}
 
-  // Starts draining. Posts are accepted until `posts_until_ns`, which later calls can make earlier.
+  // Starts draining, and discards all tickets and invitations. Posts are accepted until
+  // `posts_until_ns`, which later calls can make earlier.
   void drain(std::uint64_t posts_until_ns, std::uint64_t now_ns);
   // Makes new requests wait at their senders for a successor, or ends that wait.
   void defer_requests(bool defers) noexcept { drain_.has_successor = defers; }
   // Starts draining, and tells all peers to hold their messages for the successor.
   void hand_over(std::uint64_t now_ns);
-  // Gives up all accepted messages. Requests that no handler has begun go back to their senders.
-  void end_drain();
+  // Call this when the program handles nothing any more. The first call ends the drain at once.
+  // Returns whether the agent may still wait for messages in flight, which it may until the drain's
+  // deadline, and at least while it lingers.
+  bool finish(std::uint64_t now_ns);
 
   std::uint64_t next_ns() const noexcept { return check_ns_; }
   // Call this at next_ns(). Ends the drain if the work is done or the time is over.
@@ -39,8 +42,9 @@ class Shutdown {
 
   // Returns whether a request is open, or its reply is still in flight.
   bool has_requests() const;
-  // Returns whether a message from the peer, or a reply to it, is worth waiting for.
-  static bool has_traffic(const Peer& peer, std::uint64_t now_ns);
+  // Call this after finish(). Returns whether a live peer is sending a message, is about to, or has
+  // a reply to acknowledge. While the agent lingers, any unacknowledged message counts.
+  bool has_traffic(std::uint64_t now_ns) const;
   // Returns whether the peer seems dead, and its unacknowledged replies hold up the handover.
   bool delays_successor(const Peer& peer, std::uint64_t now_ns) const noexcept {
     return drain_.is_drained && drain_.has_successor &&
@@ -48,19 +52,29 @@ class Shutdown {
   }
 
  private:
+  // Marks the agent as drained, and gives up all accepted messages with a warning. Unfetched
+  // requests go back to their senders, and unfetched one-way messages are dropped. Running requests
+  // get an error reply, and their handlers and nested calls are cancelled.
+  void end_drain();
+  // Returns true for 500 ms and two cluster round trips after the first finish().
+  bool lingers(std::uint64_t now_ns) const noexcept;
+  // Returns whether the peer has an incomplete message other than a reply, or records that wait for
+  // earlier ones, and has been sending within the last 2 s.
   static bool is_receiving(const Peer& peer, std::uint64_t now_ns);
+  // Returns whether a reply is in flight to a peer that was heard within the last 3 s. A reply that
+  // ends in an error does not count, because its reader may be slow.
   static bool is_replying(const Peer& peer, std::uint64_t now_ns);
 
   const EngineInputs& inputs_;
-  Counters& tally_;
-  EventQueue& events_;
+  Counters& tally_;  // counts the requests that are returned or left unanswered, and warns at once
+  EventQueue& events_;  // gets SLUICE_EVENT_CANCELLED for the handlers that are given up
   PeerTransport& transport_;
   DrainState& drain_;
   Admission& admission_;
   Requests& requests_;
   Handlers& handlers_;
-  RecordReceiver& records_;
-  std::uint64_t check_ns_ = kNever;
+  RecordReceiver& records_;          // releases the out-of-order records when the drain ends
+  std::uint64_t check_ns_ = kNever;  // when advance() is due, which is every 5 ms during a drain
 };
 
 }  // namespace sluice::agentlib

@@ -7,65 +7,81 @@
 #include <array>
 #include <cstdint>
 #include <memory>
+#include <utility>
 
 #include "sdk/core/engine/common/limits.hpp"
 #include "sdk/core/engine/common/peer_identity.hpp"
 #include "sdk/core/engine/transport/acknowledgements.hpp"
 #include "sdk/core/engine/transport/reassembler.hpp"
 #include "sdk/core/engine/transport/sender.hpp"
+#include "sdk/core/engine/transport/throttle.hpp"
 
 namespace sluice::agentlib {
 
 // The base of what a higher layer stores for each peer. The transport only owns it.
 class PeerExtension {
  public:
+  // Each layer has one position in a Peer, which its extension names as `kSlot`.
   enum Slot : std::uint8_t { kCaller, kServer, kSlotCount };
   virtual ~PeerExtension() = default;
 };
 
 class Peer {
  public:
-  // The control frames that wait to be sent to the peer.
-  struct Pending {
-    bool probe = false;    // asks the peer's library for an acknowledgement
-    bool echo = false;     // asks for an echo, which programs without this library also send
-    bool timeout = false;  // announces requested_timeout_s()
-  };
-  // Spaces out the fragments to the peer.
-  struct Pacing {
-    std::uint64_t next_ns = 0;  // No fragment is sent before this time.
-    bool is_waiting = false;    // The peer's timer must fire at that time.
-  };
-
   Peer(const Id& id, Sender&& sender, MemoryBudget& memory, std::uint64_t now_ns);
   Peer(const Peer&) = delete;
   Peer& operator=(const Peer&) = delete;
 
   const Id& id() const noexcept { return id_; }
+  // These hold the outgoing messages, the incomplete incoming ones, and the acknowledgements owed.
   Sender& sender() noexcept { return sender_; }
   const Sender& sender() const noexcept { return sender_; }
   Reassembler& incoming() noexcept { return incoming_; }
   const Reassembler& incoming() const noexcept { return incoming_; }
   Acknowledgements& acks() noexcept { return acks_; }
-  Pending& pending() noexcept { return pending_; }
-  Pacing& pacing() noexcept { return pacing_; }
   // Returns a higher layer's state for this peer, and creates it on first use.
   template <class State>
-  State& extension() const {
+  State& extension() {
     PeerExtension* state = extensions_[State::kSlot].get();
     return state != nullptr ? static_cast<State&>(*state) : add_extension<State>();
   }
+  // Returns that state for reading, or its initial value if it has not been created.
+  template <class State>
+  const State& extension() const noexcept {
+    const PeerExtension* state = extensions_[State::kSlot].get();
+    return state != nullptr ? static_cast<const State&>(*state) : kInitial<State>;
+  }
+
+  // Makes the peer's next turn send a probe, which the peer answers with an acknowledgement.
+  void request_probe() noexcept { pending_.probe = true; }
+  // Sets whether the next turn sends an echo request, which programs without this library answer.
+  void set_echo_request(bool is_wanted) noexcept { pending_.echo = is_wanted; }
+  // For the FrameWriter. Each returns whether that control frame waits, and clears the request.
+  bool take_probe_request() noexcept { return take(pending_.probe); }
+  bool take_echo_request() noexcept { return take(pending_.echo); }
+  bool take_timeout_request() noexcept { return take(pending_.timeout); }
+  // Call this for each throttled fragment. Delays the next one by the throttle's gap.
+  void pace(Throttle& throttle, std::uint64_t now_ns) noexcept {
+    throttle.sent(pacing_.next_ns, now_ns);
+  }
+  // Returns whether the next fragment must still wait. If so, next_ns() includes the wait's end.
+  bool wait_for_pacing(std::uint64_t now_ns) noexcept {
+    pacing_.is_waiting = now_ns < pacing_.next_ns;
+    return pacing_.is_waiting;
+  }
 
   // Returns who has sent the latest frame, or null if that frame was plaintext.
-  const std::shared_ptr<const Caller>& identity() const noexcept { return identity_; }
+  const std::shared_ptr<const PeerIdentity>& identity() const noexcept { return identity_; }
   // Returns the number that identifies the peer's process, or 0 before its first frame.
   std::uint64_t incarnation() const noexcept { return incarnation_; }
-  // Returns true if this replaces an earlier process, whose packets and features are forgotten.
+  // Records the peer's process. Returns true if it replaces an earlier one, whose packets, finished
+  // transfers and features are then forgotten.
   bool set_incarnation(std::uint64_t incarnation);
   // Returns when the latest frame arrived, or else when the peer was added.
   std::uint64_t heard_ns() const noexcept { return heard_ns_; }
-  // Call this for each frame from the peer's current process.
-  void note_frame(const Caller* identity, std::uint64_t now_ns) {
+  // Call this for each frame from the peer's current process. Updates heard_ns() and identity(),
+  // and resets missing_ns() and the count of echoes.
+  void note_frame(const PeerIdentity* identity, std::uint64_t now_ns) {
     heard_ns_ = now_ns;
     missing_ns_ = 0;
     echoes_ = 0;
@@ -83,6 +99,12 @@ class Peer {
   bool knows_features() const noexcept { return knows_features_; }
   // `feature` is an agent_feature.
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
+  // Returns the frame flags without those that the peer's current process does not understand. The
+  // peer may have restarted with an older release since a message was queued.
+  std::uint8_t supported_flags(std::uint8_t flags) const noexcept {
+    return supports(agent_feature::kRuns) ? flags
+                                          : static_cast<std::uint8_t>(flags & ~frame_flag::kAgain);
+  }
   // Returns the largest datagram between the peer and its router, or 0 without jumbo frames.
   std::uint32_t jumbo_bytes() const noexcept {
     return (features_ >> agent_feature::kJumboShift & 0xff) * agent_feature::kJumboUnit;
@@ -101,7 +123,9 @@ class Peer {
   void reset_idle_timeout() noexcept { idle_timeout_ns_ = 0; }
   // Returns for how long the peer is asked to tolerate this agent's silence, or 0 for the default.
   std::uint32_t requested_timeout_s() const noexcept { return requested_timeout_s_; }
-  // Call this before sending a message whose sender tolerates this much silence.
+  // Call this before sending a message whose sender tolerates this much silence. Above the default,
+  // it raises requested_timeout_s() and requests a frame that announces it. A value that was left
+  // from calls that have ended is reset first.
   void request_timeout(std::uint64_t silence_ns) noexcept;
   // Returns for how long an incomplete message waits for its next fragment.
   std::uint64_t reassembly_timeout_ns() const noexcept {
@@ -140,33 +164,52 @@ class Peer {
   bool recognised_before(std::uint64_t timestamp_ns) const noexcept {
     return recognised_ns_ != 0 && timestamp_ns > recognised_ns_;
   }
-  // Call this after each offer. Returns true if the peer has ignored accept frames for long.
+  // Call this after each offer. Counts an accept frame to a peer of release 0.2.0, and returns true
+  // once the peer has ignored 8 of them over at least 2 s.
   bool count_ignored_accept(std::uint64_t now_ns) noexcept;
   void reset_ignored_accepts() noexcept { ignored_accepts_ = 0; }
-  // Call this when this agent takes a new incarnation. Abandons the incomplete messages.
+  // Call this when this agent takes a new incarnation. Marks the incomplete incoming messages other
+  // than replies as abandoned, and forgets that the peer has recognised this agent.
   void note_own_restart();
 
  private:
+  // The control frames that wait to be sent to the peer.
+  struct Pending {
+    bool probe = false;    // asks the peer's library for an acknowledgement
+    bool echo = false;     // asks for an echo, which programs without this library also send
+    bool timeout = false;  // announces requested_timeout_s()
+  };
+  // Spaces out the fragments to the peer.
+  struct Pacing {
+    std::uint64_t next_ns = 0;  // No fragment is sent before this time.
+    bool is_waiting = false;    // The peer's timer must fire at that time.
+  };
+
+  // What readers see in place of an extension that has not been created.
   template <class State>
-  [[gnu::noinline, gnu::cold]] State& add_extension() const {
+  static constexpr State kInitial{};
+
+  static bool take(bool& request) noexcept { return request && std::exchange(request, false); }
+  template <class State>
+  [[gnu::noinline, gnu::cold]] State& add_extension() {
     extensions_[State::kSlot] = std::make_unique<State>();
     return static_cast<State&>(*extensions_[State::kSlot]);
   }
 
   Id id_;
-  std::shared_ptr<const Caller> identity_;
-  mutable std::array<std::unique_ptr<PeerExtension>, PeerExtension::kSlotCount> extensions_;
+  std::shared_ptr<const PeerIdentity> identity_;
+  std::array<std::unique_ptr<PeerExtension>, PeerExtension::kSlotCount> extensions_;
   std::uint64_t incarnation_ = 0;
   std::uint64_t heard_ns_;
   std::uint64_t missing_ns_ = 0;
   std::uint64_t idle_timeout_ns_ = 0;
   std::uint64_t echo_ns_ = 0;
-  std::uint64_t recognised_ns_ = 0;
-  std::uint64_t first_ignored_ns_ = 0;
-  std::uint32_t ignored_accepts_ = 0;
-  std::uint32_t features_ = 0;
+  std::uint64_t recognised_ns_ = 0;  // the peer's timestamp when it first named this process, or 0
+  std::uint64_t first_ignored_ns_ = 0;  // when the first of `ignored_accepts_` was queued
+  std::uint32_t ignored_accepts_ = 0;   // accept frames since the peer last named this process
+  std::uint32_t features_ = 0;          // the peer's agent_feature bits and its jumbo size
   std::uint32_t requested_timeout_s_ = 0;
-  std::uint8_t echoes_ = 0;
+  std::uint8_t echoes_ = 0;  // echo replies from a peer that has never sent a frame
   bool knows_features_ = false;
   bool owes_replies_ = false;
   Pending pending_;
