@@ -79,7 +79,8 @@ class HandlerTable:
             routes = {**self._routes, **changed}
             if None not in self.by_capability:
                 routes.pop(None, None)
-            main = min(handlers, key=lambda one: (one.is_dispatcher, one.is_label))
+            main = (next((one for one in handlers if not one.is_dispatcher and not one.is_label), None)
+                    or min(handlers, key=lambda one: one.is_dispatcher))
             if None not in routes and all(one.is_dispatcher or main.shares_function(one) for one in handlers):
                 routes[None] = main, [one.callers for one in handlers if one.callers]
             self._routes = routes

@@ -50,6 +50,12 @@ def _text(data: bytes, name: str) -> str:
         raise Invalid(f"{name}: the text is not valid UTF-8") from None
 
 
+@functools.cache
+def _no_arguments() -> Adapter:
+    """Creating a model is slow, so all functions without parameters share one."""
+    return adapter_for(model_of({}))
+
+
 class Warnings:
     """Logs each kind of mistake once for a function. The call goes on, because a program may rely on its result."""
 
@@ -90,7 +96,7 @@ class Arguments:
 
     @functools.cached_property
     def _named(self) -> Adapter:
-        return adapter_for(model_of(self._fields))
+        return adapter_for(model_of(self._fields)) if self._fields else _no_arguments()
 
     def _choose_decoder(self) -> Callable[[bytes], list[Any]]:
         if not self._fields:

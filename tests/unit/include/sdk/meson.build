@@ -67,6 +67,8 @@ endif
 if not get_option('agent-only') and get_option('b_sanitize') == 'none'
   test('agent_python_gateway', python, args: ['-B', files('python_gateway_test.py'), meson.project_source_root()],
     suite: 'unit', timeout: 120)
+  test('agent_python_offers', python, args: ['-B', files('python_offers_test.py'), meson.project_source_root()],
+    suite: 'unit')
   test('agent_python_rules', python, args: ['-B', files('python_rules_test.py'), meson.project_source_root()],
     suite: 'unit', timeout: 120)
   foreach language : ['python', 'typescript']
