@@ -47,5 +47,6 @@ for app in py ts; do
   run $app http://127.0.0.1:7001/mcp/$app
   is "the App '$app' passes the tool scenarios" \
     "$(grep ^tools- "$work/$app.passed" | xargs)" "$(grep ^tools- "$work/directly.passed" | xargs)"
+  check "and keeps the keywords of a tool's own schema" grep -x json-schema-2020-12 "$work/$app.passed"
 done
 finish

@@ -67,12 +67,14 @@ class App:
         return [*self._declared, *sorted(servers)]
 
     def serve(self, capability: str, parallel: int = 100, *, tool: bool = False,
-              callers: Collection[str] | None = None) -> Callable[[_Function], _Function]:
+              callers: Collection[str] | None = None,
+              input_schema: dict[str, Any] | None = None) -> Callable[[_Function], _Function]:
         """Declares the function of a capability, and returns it unchanged.
 
         A single parameter receives the whole payload, and several receive the members of a JSON object. Invalid input
         fails with code 400. A parameter of the type Message receives the message. Plain functions run in threads, and
         generators stream their items. With `tool`, "orders/price" is also the tool "price" of the MCP server "orders".
+        It lists `input_schema` unchanged, if that is given. Calls are still validated by the annotations.
         `parallel` and `callers` are those of Agent.serve(), and also apply to tool calls."""
         if not isinstance(capability, str) or callable(parallel):
             raise TypeError('write @app.serve("CAPABILITY") above the function')
@@ -80,6 +82,9 @@ class App:
             raise ValueError("'parallel' must be a positive integer")
         if tool:
             tool_names(capability)
+        if input_schema is not None and not (tool and isinstance(input_schema, dict)
+                                             and input_schema.get("type") == "object"):
+            raise ValueError("'input_schema' needs tool=True, and must be a JSON Schema whose type is 'object'")
         allowed = checked_callers(callers)
         frame = sys._getframe(1)
         scope = {} if frame.f_locals is frame.f_globals else dict(frame.f_locals)
@@ -90,7 +95,8 @@ class App:
                 raise RuntimeError("declare all functions before the app starts")
             if capability in self._declared:
                 raise ValueError(f"the app already has a function for '{capability}'")
-            self._declared[capability] = Declaration(capability, function, parallel, allowed, tool, scope, revision)
+            self._declared[capability] = Declaration(capability, function, parallel, allowed, tool, scope, revision,
+                                                     input_schema)
             return function
         return declare
 

@@ -71,6 +71,8 @@ class Tool:
         self._warnings = Warnings(service.declared.capability)
         self.definition: Json = {"name": name, "inputSchema": service.arguments.tool_schema(),
                                  "_meta": {"sluice/function": service.declared.capability}}
+        if service.declared.input_schema is not None:
+            self.definition["inputSchema"] = service.declared.input_schema
         if description := inspect.getdoc(innermost(service.declared.function)):
             self.definition["description"] = description
         schema = service.result.schema()

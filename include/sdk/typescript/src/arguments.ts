@@ -19,7 +19,7 @@ const KNOWN = {
   'enqueue()': ['traceparent', 'tracestate'],
   'new App()': ['lifespan', 'maskErrors'],
   'App.serve()': ['input', 'output', 'description', 'tool', 'parallel', 'callers'],
-  'a tool': ['title', 'annotations', 'inputSchema'],
+  'a tool': ['title', 'annotations', 'inputSchema', 'verbatim'],
 };
 
 /** @internal */

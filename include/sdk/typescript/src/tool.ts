@@ -16,6 +16,8 @@ export interface ToolOptions {
   annotations?: {readOnlyHint?: boolean; destructiveHint?: boolean; idempotentHint?: boolean; openWorldHint?: boolean};
   /** The JSON Schema to list, if the schema library cannot produce one. Calls are still validated by `input`. */
   inputSchema?: object;
+  /** Lists `inputSchema` unchanged. By default, `$schema` is removed, because some clients reject it. */
+  verbatim?: boolean;
 }
 
 function inputSchemaOf(capability: string, {input}: TypedFunction, given?: object): ObjectSchema {
@@ -28,6 +30,12 @@ function inputSchemaOf(capability: string, {input}: TypedFunction, given?: objec
     why = textOf(error);
   }
   throw new SluiceError(`the input of '${capability}' has no JSON Schema (${why}); supply it as tool: {inputSchema}`);
+}
+
+function verbatimSchemaOf(capability: string, given?: object): ObjectSchema {
+  const json = JSON.parse(JSON.stringify(given ?? {})) as JsonSchema;
+  if (json.type === 'object') return {json, isWrapped: false};
+  throw new SluiceError(`the option 'verbatim' of '${capability}' needs an inputSchema whose type is 'object'`);
 }
 
 function outputSchemaOf({output, isGenerator}: TypedFunction): ObjectSchema | undefined {
@@ -48,7 +56,7 @@ export class Tool {
   #hasWarned = false;
 
   constructor(readonly capability: string, readonly typed: TypedFunction, description: string | undefined,
-              {title, annotations, inputSchema}: ToolOptions) {
+              {title, annotations, inputSchema, verbatim}: ToolOptions) {
     const [server = '', ...rest] = capability.split('/');
     if (!/^[a-z\d-]{1,24}$/.test(server)) {
       throw new SluiceError(`'${capability}' cannot be a tool: its first segment names the MCP server, and must ` +
@@ -56,7 +64,7 @@ export class Tool {
     }
     this.server = server;
     this.name = rest.join('_') || server;
-    this.#input = inputSchemaOf(capability, typed, inputSchema);
+    this.#input = verbatim ? verbatimSchemaOf(capability, inputSchema) : inputSchemaOf(capability, typed, inputSchema);
     this.#output = outputSchemaOf(typed);
     this.definition = {name: this.name, title, description: description ?? this.#input.json.description, annotations,
       inputSchema: this.#input.json, outputSchema: this.#output?.json, _meta: {'sluice/function': capability}};

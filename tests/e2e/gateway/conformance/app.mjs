@@ -1,4 +1,5 @@
 // An App with the tools that MCP's conformance scenarios call. app.py has the same ones.
+import {readFileSync} from 'node:fs';
 import process from 'node:process';
 import {setTimeout as sleep} from 'node:timers/promises';
 import {App, HandlerError, ToolResult, reportProgress} from 'sluice-agent';
@@ -23,4 +24,7 @@ const tools = {
 
 const app = new App();
 for (const [name, body] of Object.entries(tools)) app.serve(`ts/test_${name}`, {tool: true, description: name}, body);
+const inputSchema = JSON.parse(readFileSync(new URL('app.schema.json', import.meta.url), 'utf8'));
+app.serve('ts/json_schema_2020_12_tool', {tool: {inputSchema, verbatim: true}, description: 'Has its own schema'},
+  (details) => details);
 await app.run(process.argv[2], {openTimeoutMs: 60_000});

@@ -1,12 +1,21 @@
 """An App with the tools that MCP's conformance scenarios call. app.mjs has the same ones."""
 
+import json
 import time
+from pathlib import Path
 
 import sluice
 
 app = sluice.App()
 IMAGE = {"type": "image", "data": "/w==", "mimeType": "image/png"}
 RESOURCE = {"type": "resource", "resource": {"uri": "test://embedded", "mimeType": "text/plain", "text": "embedded"}}
+SCHEMA = json.loads(Path(__file__).with_name("app.schema.json").read_text())
+
+
+@app.serve("py/json_schema_2020_12_tool", tool=True, input_schema=SCHEMA)
+def contact(details: dict):
+    """Has its own schema"""
+    return details
 
 
 def fail():

@@ -157,6 +157,18 @@ class AppTest(unittest.IsolatedAsyncioTestCase):
         self.assertEqual((definition["description"], list(properties), properties["_id"]["description"]),
                          ("Does something.", ["json", "_id", "schema", "n"], "Which"))
 
+    async def test_a_given_schema_is_listed_unchanged_and_the_annotations_validate(self):
+        def function(line: Line):
+            return line.item
+        schema = {"$schema": "https://json-schema.org/draft/2020-12/schema", "type": "object",
+                  "allOf": [{"anyOf": [{"required": ["item"]}]}]}
+        served = Served(function, input_schema=schema)
+        self.assertEqual((await served.definition())["inputSchema"], schema)
+        self.assertEqual((await served.tool({"item": "a"}))["content"][0]["text"], "a")
+        self.assertTrue((await served.tool({"item": "a", "count": 0}))["isError"])
+        for tool, wrong in (False, schema), (True, {"type": "string"}), (True, Line):
+            self.assertRaisesRegex(ValueError, "'input_schema'", Served, function, tool=tool, input_schema=wrong)
+
     async def test_other_callables(self):
         async def add(a: int, b: int = 1) -> int:
             return a + b

@@ -80,6 +80,8 @@ it('mistakes in a declaration are reported immediately', () => {
     ['b', {input: {n: z.int()}}, /Standard Schema/],
     ['b', {inputSchema: Order}, /'inputSchema'/],
     ['b', {input: z3.object({}), tool: true}, /tool: \{inputSchema\}/],
+    ['b', {tool: {verbatim: true}}, /needs an inputSchema/],
+    ['b', {tool: {verbatim: true, inputSchema: {type: 'string'}}}, /needs an inputSchema/],
   ]) assert.throws(() => app.serve(capability, options, String), expected);
 });
 
@@ -106,6 +108,18 @@ it("a tool call obeys the function's callers and shares its slots", async (t) =>
   running[1]('tool');
   assert.deepEqual(JSON.parse(text(await peer.next())),
     {jsonrpc: '2.0', id: 8, result: {resultType: 'complete', content: [{type: 'text', text: 'tool'}]}});
+});
+
+it('only a verbatim schema keeps $schema', async (t) => {
+  const {peer, agent, ask} = await open(t, {revision: 2, tenant: 1});
+  const inputSchema = {$schema: 'https://json-schema.org/draft/2020-12/schema', type: 'object'};
+  for (const [call, verbatim, listed] of [[2, true, inputSchema], [4, undefined, {type: 'object', properties: {}}]]) {
+    const app = new App();
+    app.serve(`shop${call}/pay`, {tool: {inputSchema, verbatim}}, String);
+    await Promise.all([app.attach(agent), peer.confirm(), peer.confirm()]);
+    ask(call, JSON.stringify({id: call, method: 'tools/list'}), {capability: `mcp/shop${call}`});
+    assert.deepEqual(JSON.parse(text(await peer.next())).result.tools[0].inputSchema, listed);
+  }
 });
 
 it('the lifespan and the signal handlers end even if closing the agent fails', async () => {
