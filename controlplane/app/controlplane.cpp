@@ -93,6 +93,7 @@ void ControlPlane::Impl::tick() {
   // The dataplane may come late, and with millions of agents it takes long to get their routes.
   if (!renewals->was_ready())
     registry.leases.keep_restored_until(now_ns + leases.restart_grace_s * kNsPerSecond);
+  publish_bindings();
   link_starter->tick(now_ns);
   events->tick(now_ns);
   images->manager().tick();

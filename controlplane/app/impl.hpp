@@ -14,6 +14,7 @@
 #include "controlplane/api/services/server.hpp"
 #include "controlplane/api/services/services.hpp"
 #include "controlplane/api/services/trace_hub.hpp"
+#include "controlplane/app/binding_files.hpp"
 #include "controlplane/app/cluster.hpp"
 #include "controlplane/app/controlplane.hpp"
 #include "controlplane/app/expiry_log.hpp"
@@ -128,6 +129,7 @@ struct ControlPlane::Impl final : public Runtime {
   bool awaits_revocations = true;  // after the start: the link to the dataplane must not start yet
   std::uint64_t compared_version = 0;   // of the address book, when the cluster was told of it
   RateLimit problems{5, kNsPerSecond};  // limits the log lines of event=not_programmed
+  BindingFiles binding_files;
   ExpiryLog expiry_log;
   PauseWatch pauses;
   ServiceManager systemd;
@@ -149,6 +151,8 @@ struct ControlPlane::Impl final : public Runtime {
   void make_link_starter();
   bool settle_image();
   Result<Reload::Join> prepare_join(const config::Config& next);
+  void start_binding_files();
+  void publish_bindings() { binding_files.publish(config_now, tenants, groups->book()); }
   void make_reload();
   void make_job_link();
   Status start_servers();

@@ -1,3 +1,3 @@
 # Makes the program out of its parts: wiring, start, stop, signals.
 server_sources += files(
-  'cluster.cpp', 'controlplane.cpp', 'expiry_log.cpp', 'notify.cpp', 'wiring.cpp')
+  'binding_files.cpp', 'cluster.cpp', 'controlplane.cpp', 'expiry_log.cpp', 'notify.cpp', 'wiring.cpp')

@@ -84,9 +84,21 @@ Status ControlPlane::Impl::wire() {
       linked_groups->hold();
     }
   }
+  start_binding_files();
   make_reload();
   make_job_link();
   return start_servers();
+}
+
+// Every reload configures the address book before it sets the content rules, so they are covered
+// too.
+void ControlPlane::Impl::start_binding_files() {
+  publish_bindings();
+  groups->book().on_choice([this](std::string_view address) {
+    if (!address.empty() && !address.starts_with("mcp/")) return;
+    binding_files.withdraw();
+    asio::post(io, [this] { publish_bindings(); });
+  });
 }
 
 Result<Kernel*> ControlPlane::Impl::make_kernel() {

@@ -55,6 +55,7 @@ class Loop final : public Server, private RouterConnection {
       : settings_(std::move(settings)), file_(std::move(file)) {
     state_.log_lost = [&log] { return log.lost(); };
     state_.log_waits_ns = [&log] { return log.waits_ns(); };
+    pool_.saved_bindings().set_port(settings_.router);
     services_.calls.audit.write = log_records;
     services_.sign_in.fetch = [this](const KeyRequest& request) { fetcher_.begin(request); };
     services_.sign_in.review = [this] {

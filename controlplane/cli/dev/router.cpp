@@ -13,6 +13,7 @@
 #include "controlplane/cli/setup/configuration.hpp"
 #include "controlplane/cli/shell/client.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/link/binding_file.hpp"
 
 namespace sluice::cli::dev {
 namespace {
@@ -41,6 +42,10 @@ class Starter {
   // These two take a notification socket as a promise that they will be restarted, so they get
   // none. The API reports their readiness instead.
   Status start_daemons() {
+    for (const config::Port& port : config_.ports) {
+      if (port.gateway)
+        folder_.remove_at_end(folder_.socket_of(port.name).append(link::binding_file::kSuffix));
+    }
     for (const std::string name : {"dataplane", "controlplane"}) {
       const auto path = config::path_of_program("sluice-" + name);
       if (auto ok = processes_.start(

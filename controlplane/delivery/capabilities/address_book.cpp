@@ -52,7 +52,7 @@ auto* find_use(auto& uses, std::uint16_t tenant, AddressOrigin origin) {
 }  // namespace
 
 void AddressBook::configure(const std::vector<std::pair<Expression, AddressUse>>& uses) {
-  ++choices_version_;
+  note_choice({});
   std::map<Id, std::vector<AddressUse>> wanted;
   for (const auto& [expression, use] : uses)
     wanted[expression.id()].push_back(use);
@@ -145,8 +145,8 @@ Status AddressBook::remove(const Id& address, std::uint16_t tenant, AddressOrigi
   if (at == addresses_.end() || find_use(at->second.uses, tenant, origin) == nullptr) {
     return fail(ErrorCode::kNotFound, "no such capability address");
   }
+  if (!has_no_choice(origin)) note_choice(at->second.expression.text());
   at->second.uses.erase(position_of(at->second.uses, tenant, origin));
-  if (!has_no_choice(origin)) ++choices_version_;
   if (is_kept(origin) && --counts_[tenant] == 0) counts_.erase(tenant);
   save(at->second.expression, {.tenant = tenant, .origin = origin, .settings = {}}, true);
   if (at->second.uses.empty()) addresses_.erase(at);
@@ -180,7 +180,7 @@ void AddressBook::expire(std::uint64_t now_ns, WorkTime& time) {
 }
 
 void AddressBook::set(const Expression& expression, const AddressUse& use) {
-  if (!has_no_choice(use.origin)) ++choices_version_;
+  if (!has_no_choice(use.origin)) note_choice(expression.text());
   const Id id = expression.id();
   BookedAddress& booked = addresses_.try_emplace(id, BookedAddress{expression, {}}).first->second;
   AddressUse* known = find_use(booked.uses, use.tenant, use.origin);
@@ -223,9 +223,20 @@ const AddressSettings* AddressBook::settings(const Id& address, std::uint16_t te
   return found;
 }
 
+bool AddressBook::has_policy(const Id& address, std::uint16_t tenant) const {
+  const AddressSettings* found = settings(address, tenant);
+  return found != nullptr &&
+         (found->policy != GroupPolicy::kRoundRobin || found->prefer != Nearness::kAny);
+}
+
 std::size_t AddressBook::count_of(std::uint16_t tenant) const {
   const auto at = counts_.find(tenant);
   return at == counts_.end() ? 0 : at->second;
+}
+
+void AddressBook::note_choice(std::string_view address) {
+  ++choices_version_;
+  if (choosing_) choosing_(address);
 }
 
 void AddressBook::tell(const Id& address) const {

@@ -67,6 +67,11 @@ class AddressBook {
 
   // Sets the function to call for an address whose entries have changed.
   void on_change(std::function<void(const Id&)> changed) { changed_ = std::move(changed); }
+  // Sets the function to call just before entries of the configuration or of commands change. It
+  // gets their address, or an empty text for a new configuration.
+  void on_choice(std::function<void(std::string_view)> choosing) {
+    choosing_ = std::move(choosing);
+  }
   void set_journal(AddressJournal* journal) { journal_ = journal; }
   // Sets how many addresses each tenant may have; configured addresses do not count.
   void set_limit(std::function<std::uint32_t(std::uint16_t tenant)> limit_of) {
@@ -100,6 +105,8 @@ class AddressBook {
   // none. Settings from the configuration have the highest precedence, then settings from commands,
   // then those from agents.
   const AddressSettings* settings(const Id& address, std::uint16_t tenant) const;
+  // Returns whether these settings choose members differently from the default ones.
+  bool has_policy(const Id& address, std::uint16_t tenant) const;
   std::size_t count_of(std::uint16_t tenant) const;
   // Grows when entries of the configuration or of commands may have changed.
   std::uint64_t choices_version() const { return choices_version_; }
@@ -107,12 +114,14 @@ class AddressBook {
  private:
   Status admit(const Id& address, const AddressUse& use) const;
   void set(const Expression& expression, const AddressUse& use);
+  void note_choice(std::string_view address);
   void tell(const Id& address) const;
   void save(const Expression& expression, const AddressUse& use, bool removed = false);
 
   std::map<Id, BookedAddress> addresses_;
   std::map<std::uint16_t, std::size_t> counts_;  // by tenant, without those of the configuration
   std::function<void(const Id&)> changed_;
+  std::function<void(std::string_view)> choosing_;
   std::function<std::uint32_t(std::uint16_t)> limit_of_;
   AddressJournal* journal_ = nullptr;
   std::uint64_t choices_version_ = 0;

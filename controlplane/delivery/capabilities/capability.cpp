@@ -87,9 +87,7 @@ Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std:
 }
 
 bool CapabilityGroups::has_policy(const Id& address, std::uint16_t tenant) const {
-  const AddressSettings* settings = book_.settings(address, tenant);
-  return settings != nullptr &&
-         (settings->policy != GroupPolicy::kRoundRobin || settings->prefer != Nearness::kAny);
+  return book_.has_policy(address, tenant);
 }
 
 void CapabilityGroups::configure(const std::vector<std::pair<Expression, AddressUse>>& uses) {

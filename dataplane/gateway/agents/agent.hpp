@@ -41,6 +41,7 @@ class ClientAgent final : public FleetCaller, private agentlib::Network {
   ClientAgent& operator=(const ClientAgent&) = delete;
 
   // These functions implement FleetCaller, in options.cpp, calls.cpp, counting.cpp and lookups.cpp.
+  std::uint16_t tenant() const override { return account_->pass.claims.tenant; }
   std::uint64_t default_conversation() const override { return account_->conversation; }
   bool limits_calls() const override { return rights_->limits_calls(); }
   bool may_call(std::string_view name) const override { return rights_->may_call(name); }
@@ -57,6 +58,7 @@ class ClientAgent final : public FleetCaller, private agentlib::Network {
   std::unique_ptr<LookupHandle> resolve(std::string resolve, OnAnswer on_answer) override;
   std::shared_ptr<Listings>& listings() override { return listings_; }
   SharedCache<mcp::ServerList>& list_cache() override { return pool_.list_cache_; }
+  SavedBindings& saved_bindings() override { return pool_.saved_bindings(); }
   std::optional<Failure> charge_listings(std::size_t bytes) override {
     return listings_memory_.try_set(bytes);
   }

@@ -22,6 +22,7 @@
 namespace sluice::gateway {
 
 class Listings;
+class SavedBindings;
 namespace mcp {
 struct ServerList;
 }
@@ -146,6 +147,7 @@ using OnAnswer = std::function<void(const std::expected<std::string_view, Failur
 
 class FleetCaller {
  public:
+  virtual std::uint16_t tenant() const = 0;
   // Returns the conversation key for HTTP calls that name none. Each pass and each user has its
   // own.
   virtual std::uint64_t default_conversation() const = 0;
@@ -182,6 +184,7 @@ class FleetCaller {
   virtual std::optional<Failure> charge_listings(std::size_t bytes) = 0;
   // Returns the cache of the MCP servers' complete lists, which all agents share.
   virtual SharedCache<mcp::ServerList>& list_cache() = 0;
+  virtual SavedBindings& saved_bindings() = 0;
 
  protected:
   ~FleetCaller() = default;

@@ -24,6 +24,7 @@
 #include "dataplane/gateway/common/clock.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
 #include "dataplane/gateway/common/rights.hpp"
+#include "dataplane/gateway/common/saved_bindings.hpp"
 #include "dataplane/gateway/sign_in/token.hpp"
 #include "sdk/core/engine/common/datagram.hpp"
 #include "sluice/agent/local_port.hpp"
@@ -262,6 +263,7 @@ class AgentPool {
   const config::GatewayLimits& limits() const noexcept { return limits_; }
   Clock& clock() const noexcept { return clock_; }
   RouterConnection& link() const noexcept { return link_; }
+  SavedBindings& saved_bindings() noexcept { return saved_bindings_; }
   GatewayCounters& counters() noexcept { return counters_; }
   std::size_t agents() const noexcept { return agent_count_; }
   std::size_t passes() const noexcept { return accounts_.size(); }
@@ -322,6 +324,7 @@ class AgentPool {
   std::deque<FreePort> free_ports_;
   std::deque<ClientAgent*> touched_;  // These agents wait for their turn in work().
   SharedCache<mcp::ServerList> list_cache_{counters_.memory, limits_.memory_mb};
+  SavedBindings saved_bindings_;
   Timer sweeper_;
   std::size_t agent_count_ = 0;
   bool may_be_restarting_ = false;

@@ -21,8 +21,9 @@ class Bindings {
  public:
   Bindings(FleetCaller& caller, Clock& clock) : caller_(caller), clock_(clock) {}
 
-  // The result contains the server and never fails. If the router is silent or too old, no rule can
-  // be excluded, so every server counts as steered.
+  // The result contains the server and never fails. If the control plane is silent, the file that
+  // it has saved gives the answer. Without that, no rule can be excluded, so every server counts as
+  // steered.
   std::shared_ptr<AwaitedBindings> of(const std::string& server);
 
  private:

@@ -107,6 +107,24 @@ for path in mcp/crm mcp; do
     '500 listed, 500 callable'
 done
 
+# replicas_of NUMBER: prints how many replicas answer nine calls of this tool at the other router's gateway.
+replicas_of() {
+  local call='{"jsonrpc":"2.0","id":1,"method":"tools/call","params":{"name":"list_open_customer_invoices_'$1'"}}'
+  for _ in $(seq 9); do
+    curl -sS -m 60 -H "Authorization: Bearer $(sed -n 's/^pass: //p' caller.agent)" --json "$call" \
+      "${url_of[g2]}/mcp/crm"
+  done | jq -rs 'if any(.error or .result.isError) then "failed" else map(.result.content) | unique | length end'
+}
+for router in r1 r2; do
+  ask_of $router capability add crm/list_open_customer_invoices_7 --tenant 1 --policy hash >"$work/out"
+done
+stop r2-cp
+is "tool calls follow their function's policy without the caller's control plane" \
+  "$(replicas_of 7) $(replicas_of 8)" '1 3'
+start_controlplane r2
+wait_for site_agrees
+for router in r1 r2; do ask_of $router capability delete crm/list_open_customer_invoices_7 --tenant 1 >"$work/out"; done
+
 stop r1-cp
 start_controlplane r1
 wait_for site_agrees

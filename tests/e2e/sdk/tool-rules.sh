@@ -82,4 +82,26 @@ ask capability add mcp/crm --tenant 1 --policy hash >/dev/null
 pass=$(make_pass sticky --call mcp/crm)
 is "the server's policy keeps a caller at one replica" "$({ answers t1 && answers t2; } | sort -u | tr b a)" a
 is "except for the tools that it lacks" "$(answers only-a) $(answers only-b)" 'a b'
+
+# A pass must be registered before the control plane stops.
+newcomer=$(make_pass newcomer)
+curl -fsS -m 60 -H "Authorization: Bearer $newcomer" "${url_of[g]}/capabilities" >/dev/null
+one_replica() { answers "$1" | tr b a; }
+restart_controlplane() {
+  start_controlplane r
+  wait_for has_rules
+}
+stop r-cp KILL
+is "the server's policy holds while the control plane is down" "$(one_replica t1)" a
+restart_controlplane
+ask capability delete mcp/crm --tenant 1 >/dev/null
+ask capability add crm/t1 --tenant 1 --policy hash >/dev/null
+stop r-cp
+is "so does a function's policy" "$(one_replica t1), $(answers t2)" 'a, a b'
+is "also for a caller that has not used the server before" "$(pass=$newcomer one_replica t1)" a
+restart_controlplane
+is "and after the restart" "$(one_replica t1)" a
+set_rule "to: ['@mcp/crm'], action: drop"
+stop r-cp KILL
+is "a rule holds that was committed between the last call and a crash" "$(answers t1)" failed
 finish

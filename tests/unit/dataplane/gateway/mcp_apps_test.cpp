@@ -1,5 +1,8 @@
 // The tools of an App: the list of all its replicas, and the routes of a call.
 #include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <fstream>
 
 #include "dataplane/gateway/mcp/entries.hpp"
 #include "dataplane/gateway/mcp/server_lists.hpp"
@@ -221,6 +224,71 @@ TEST_F(GatewayApps, ASilentOrOldRouterMayHaveAnyRule) {
   lack_tool();
   EXPECT_TRUE(goes_to_server());
   EXPECT_EQ(fleet_.lookups.size(), lookups);
+}
+
+class GatewayAppsInOutage : public GatewayApps {
+ protected:
+  void SetUp() override {
+    fleet_.saved_bindings().set_port(port_);
+    save(2, agent::Binding::kSteered);  // The caller belongs to tenant 1.
+    listed(version("a"), version("ab"));
+    binding_.reset();
+  }
+  void TearDown() override { ::unlink(file_.c_str()); }
+
+  void save(std::uint16_t tenant, agent::Binding binding) const {
+    std::ofstream(file_) << link::binding_file::kHeader
+                         << link::binding_file::line_of(tenant, id_of_name("mcp/shop"), binding);
+  }
+  // Returns the capability that a new call has gone to after `ms`.
+  std::string route_after(std::uint64_t ms) {
+    wait_ms(100);
+    const Client client = call("b");
+    wait_ms(ms);
+    if (!latest().is_open) return "none";
+    return goes_to_server() ? "mcp/shop" : latest().function;
+  }
+
+  const std::string port_ = fmt::format("{}gateway-{}", ::testing::TempDir(), ::getpid());
+  const std::string file_ = port_ + ".bindings";
+};
+
+TEST_F(GatewayAppsInOutage, CallsGoToTheirFunctionAndOnlyTheFirstWaits) {
+  EXPECT_EQ(route_after(500), "shop/b");
+  for (int round = 0; round < 50; ++round)
+    EXPECT_EQ(route_after(0), "shop/b");
+}
+
+TEST_F(GatewayAppsInOutage, ARuleThatIsNewerThanTheLastAnswerApplies) {
+  binding_ = agent::Binding::kFree;
+  EXPECT_EQ(route_after(0), "shop/b");
+  binding_.reset();
+  save(1, agent::Binding::kBound);
+  EXPECT_EQ(route_after(500), "mcp/shop");
+}
+
+TEST_F(GatewayAppsInOutage, ARuleOfAStartingControlPlaneAppliesAfter100Milliseconds) {
+  EXPECT_EQ(route_after(500), "shop/b");
+  save(1, agent::Binding::kSteered);
+  EXPECT_EQ(route_after(0), "mcp/shop");
+}
+
+TEST_F(GatewayAppsInOutage, AnUnreadableFileMayHideAnyRule) {
+  for (const char* text : {"", "sluice-bindings 2\n", "sluice-bindings 1\n1 0"}) {
+    std::ofstream(file_) << text;
+    EXPECT_EQ(route_after(500), "mcp/shop");
+  }
+}
+
+TEST_F(GatewayAppsInOutage, TheFileIsIgnoredFromADowngradeUntilTheNextUpgrade) {
+  EXPECT_EQ(route_after(500), "shop/b");
+  fleet_.lookups.back().on_answer(
+      std::unexpected(Failure{.reason = SLUICE_INVALID, .detail = "unknown request"}));
+  EXPECT_EQ(route_after(0), "mcp/shop");
+  wait_ms(60'000);
+  EXPECT_EQ(route_after(500), "mcp/shop");
+  fleet_.lookups.back().on_answer(ProtobufWriter().bytes(24, std::string(1, 0)).take());
+  EXPECT_EQ(route_after(500), "shop/b");
 }
 
 TEST_F(GatewayApps, UnknownToolsShareOneSurveyPer100Milliseconds) {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "dataplane/gateway/common/saved_bindings.hpp"
 #include "dataplane/gateway/http/routes.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"
@@ -48,6 +49,7 @@ class ScriptedCaller final : public FleetCaller {
   ScriptedCaller(const ScriptedCaller&) = delete;
   ScriptedCaller& operator=(const ScriptedCaller&) = delete;
 
+  std::uint16_t tenant() const override { return 1; }
   std::uint64_t default_conversation() const override { return 7; }
   bool limits_calls() const override { return true; }
   bool may_call(std::string_view capability) const override {
@@ -76,6 +78,7 @@ class ScriptedCaller final : public FleetCaller {
         Asked{.to = {}, .payload = std::move(resolve), .on_answer = std::move(on_answer)}));
   }
   SharedCache<mcp::ServerList>& list_cache() override { return cache_; }
+  SavedBindings& saved_bindings() override { return saved_bindings_; }
   std::shared_ptr<Listings>& listings() override { return kept_; }
   std::optional<Failure> charge_listings(std::size_t bytes) override {
     if (bytes > most_kept_bytes) return refused(Refusal::kPassMemory, "too much");
@@ -105,6 +108,7 @@ class ScriptedCaller final : public FleetCaller {
   std::size_t charged_bytes_ = 0;
   std::uint32_t memory_mb_ = 1024;
   SharedCache<mcp::ServerList> cache_{kept_bytes, memory_mb_};
+  SavedBindings saved_bindings_;
   std::shared_ptr<Listings> kept_;
 };
 
