@@ -109,6 +109,9 @@ void Session::take_registration(const ReceivedReply& reply, std::uint64_t now_ns
 void Session::take_standby_reply(const ReceivedReply& reply, std::uint64_t now_ns) {
   if (reply.is_ok()) {
     selection_.take_acceptance(reply.from, reply, answer_in(reply), is_leaving_, now_ns);
+    // The reply has postponed the next registration, which must not delay an unsent change.
+    if (reply.from == selection_.standby() && tickets_.lacks_changes(reply.from))
+      selection_.come_back(reply.from, 0, now_ns);
   } else if (is_current(reply) && is_trial_decided() && !credential_.is_on_trial()) {
     selection_.take_answer(reply.from, answer_in(reply), now_ns);
   }

@@ -84,6 +84,10 @@ class Tickets {
   bool is_superseded(std::size_t index) const noexcept {
     return routers_[index].superseded_by.has_value();
   }
+  // Returns whether the agent has changed since its last registration was sent to this router.
+  bool lacks_changes(std::size_t index) const noexcept {
+    return routers_[index].asked_changes != schedule_.changes();
+  }
   bool is_standby(std::size_t index) const noexcept { return routers_[index].standby; }
   // Discards the router's ticket, and returns whether there was one.
   bool forget(std::size_t index) noexcept {

@@ -279,6 +279,21 @@ TEST_F(SessionChangesTest, KeepsTheMappingToTheStandbyRouter) {
   EXPECT_EQ(routers_[1].registrations, 3);
 }
 
+TEST_F(SessionChangesTest, AChangeJustBeforeTheStandbyRoutersReplyReachesItAtOnce) {
+  start("10.0.0.1,10.0.0.2");
+  session_->renew(now_ns_);
+  std::vector<Session::Request> in_flight;
+  while (auto request = session_->next({now_ns_, time(0)}))
+    in_flight.push_back(std::move(*request));
+  ASSERT_EQ(in_flight.size(), 2U);
+  session_->renew(now_ns_);
+  for (const auto& request : in_flight)
+    take(request);
+  const auto before = routers_[1].registrations;
+  run(100 * kMs);
+  EXPECT_EQ(routers_[1].registrations, before + 1);
+}
+
 // ---- selectors
 
 TEST_F(SessionChangesTest, ManySelectorsArriveThoughRequestsAreLost) {
