@@ -29,7 +29,10 @@ bool Engine::finish(std::uint64_t now_ns) {
   const bool may_wait = server_.shutdown().finish(now_ns);
   caller_.calls().cancel_for_shutdown(!may_wait, now_ns);
   transport_.flush_acknowledgements();
-  return may_wait && (caller_.calls().size() != 0 || server_.shutdown().has_traffic(now_ns));
+  if (may_wait && (caller_.calls().size() != 0 || server_.shutdown().has_traffic(now_ns)))
+    return true;
+  server_.shutdown().abandon_replies();
+  return false;
 }
 
 // ---- Events.

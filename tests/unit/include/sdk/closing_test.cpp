@@ -143,5 +143,47 @@ TEST_F(ClosingTest, ALongReplyAndOwnMessagesArriveOverASlowPath) {
   EXPECT_EQ(log.begun, 1u);
 }
 
+class ClosingInOutageTest : public ClosingTest {
+ protected:
+  // Sends a reply at the beginning of an outage of the whole network, and closes its agent.
+  void reply_and_close(std::uint64_t outage_ns, bool knows_outage) {
+    world_[asker_].submit({.to = {.id = world_.id(leaving_)},
+                           .flags = SLUICE_ANSWER_WANTED,
+                           .deadline_ns = world_.now_ns + 60 * kNsPerSecond},
+                          world_.now_ns);
+    world_.flush(asker_);
+    const auto request = world_.next(leaving_, kNsPerSecond);
+    ASSERT_TRUE(request);
+    run(100 * kNsPerMs);
+    world_.cut(outage_ns);
+    world_[asker_].router().is_silent = world_[leaving_].router().is_silent = knows_outage;
+    world_.reply(leaving_, request->id, "done");
+    while (world_[leaving_].finish(world_.now_ns)) {
+      world_.flush(leaving_);
+      run(kNsPerMs);
+    }
+  }
+  std::uint64_t unacknowledged() { return world_[leaving_].tally()[Counter::kDroppedUnsent]; }
+
+  const std::size_t leaving_ = world_.add();
+};
+
+TEST_F(ClosingInOutageTest, AReplyIsRepeatedWhileItsCallerToleratesSilence) {
+  reply_and_close(3500 * kNsPerMs, false);
+  EXPECT_EQ(succeeded_, 1u);
+  EXPECT_EQ(unacknowledged(), 0u);
+}
+
+TEST_F(ClosingInOutageTest, AReplyOutlastsARestartOfTheRouter) {
+  reply_and_close(10 * kNsPerSecond, true);
+  EXPECT_EQ(succeeded_, 1u);
+}
+
+TEST_F(ClosingInOutageTest, AnAbandonedReplyIsReportedOnce) {
+  reply_and_close(60 * kNsPerSecond, false);
+  EXPECT_FALSE(world_[leaving_].finish(world_.now_ns));
+  EXPECT_EQ(unacknowledged(), 1u);
+}
+
 }  // namespace
 }  // namespace sluice::agentlib

@@ -5,6 +5,20 @@
 #include <unordered_set>
 
 namespace sluice::agentlib {
+namespace {
+
+// Returns the transfers of the unacknowledged replies to the peer. A reply that ends in an error
+// does not count, because its reader may be slow.
+std::unordered_set<std::uint64_t> replies_in_flight(const Peer& peer) {
+  std::unordered_set<std::uint64_t> transfers;
+  for (const auto& message : peer.sender().messages())
+    if ((message->flags & frame_flag::kReply) != 0) transfers.insert(message->transfer);
+  for (const auto& message : peer.sender().messages())
+    if ((message->flags & frame_flag::kError) != 0) transfers.erase(message->transfer);
+  return transfers;
+}
+
+}  // namespace
 
 void Shutdown::drain(std::uint64_t posts_until_ns, std::uint64_t now_ns) {
   drain_.posts_until_ns = std::min(drain_.posts_until_ns, posts_until_ns);
@@ -65,7 +79,9 @@ void Shutdown::end_drain() {
 }
 
 bool Shutdown::has_requests() const {
-  const auto replies = [this](const Peer& peer) { return is_replying(peer, inputs_.now_ns); };
+  const auto replies = [this](const Peer& peer) {
+    return inputs_.now_ns < peer.heard_ns() + 3 * kNsPerSecond && !replies_in_flight(peer).empty();
+  };
   return requests_.size() != 0 || transport_.peers().any_of(replies);
 }
 
@@ -101,14 +117,19 @@ bool Shutdown::is_receiving(const Peer& peer, std::uint64_t now_ns) {
   });
 }
 
-bool Shutdown::is_replying(const Peer& peer, std::uint64_t now_ns) {
-  constexpr std::uint64_t kSilentNs = 3 * kNsPerSecond;
-  if (now_ns >= peer.heard_ns() + kSilentNs) return false;
-  std::unordered_set<std::uint64_t> failed;
-  for (const auto& message : peer.sender().messages())
-    if ((message->flags & frame_flag::kError) != 0) failed.insert(message->transfer);
-  return std::ranges::any_of(peer.sender().messages(), [&](const auto& message) {
-    return (message->flags & frame_flag::kReply) != 0 && !failed.contains(message->transfer);
+bool Shutdown::is_replying(const Peer& peer, std::uint64_t now_ns) const {
+  const bool had_outage = transport_.interruptions().outage_ns > peer.heard_ns();
+  return now_ns < peer.heard_ns() + (had_outage ? limits::kOutageNs : limits::kSilenceNs) &&
+         !replies_in_flight(peer).empty();
+}
+
+void Shutdown::abandon_replies() {
+  transport_.peers().for_each([this](Peer& peer) {
+    const auto transfers = replies_in_flight(peer);
+    tally_.lose(Counter::kDroppedUnsent, transfers.size());
+    peer.sender().remove_if([&](const Outgoing& message) {
+      return (message.flags & frame_flag::kReply) != 0 && transfers.contains(message.transfer);
+    });
   });
 }
 

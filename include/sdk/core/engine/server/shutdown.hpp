@@ -35,12 +35,14 @@ class Shutdown {
   // Returns whether the agent may still wait for messages in flight, which it may until the drain's
   // deadline, and at least while it lingers.
   bool finish(std::uint64_t now_ns);
+  // Discards the unacknowledged replies other than errors, and counts them for the next warning.
+  void abandon_replies();
 
   std::uint64_t next_ns() const noexcept { return check_ns_; }
   // Call this at next_ns(). Ends the drain if the work is done or the time is over.
   void advance(std::uint64_t now_ns);
 
-  // Returns whether a request is open, or its reply is still in flight.
+  // Returns whether a request is open, or its reply is in flight to a peer heard within 3 s.
   bool has_requests() const;
   // Call this after finish(). Returns whether a live peer is sending a message, is about to, or has
   // a reply to acknowledge. While the agent lingers, any unacknowledged message counts.
@@ -61,9 +63,9 @@ class Shutdown {
   // Returns whether the peer has an incomplete message other than a reply, or records that wait for
   // earlier ones, and has been sending within the last 2 s.
   static bool is_receiving(const Peer& peer, std::uint64_t now_ns);
-  // Returns whether a reply is in flight to a peer that was heard within the last 3 s. A reply that
-  // ends in an error does not count, because its reader may be slow.
-  static bool is_replying(const Peer& peer, std::uint64_t now_ns);
+  // Returns whether a reply is in flight to a peer that was heard within kSilenceNs, or
+  // within kOutageNs if this agent has lost its routers since. Error replies do not count.
+  bool is_replying(const Peer& peer, std::uint64_t now_ns) const;
 
   const EngineInputs& inputs_;
   Counters& tally_;  // counts the requests that are returned or left unanswered, and warns at once
