@@ -14,9 +14,9 @@
 #include <utility>
 
 #include "config/process/log.hpp"
+#include "sluice/agent/binding_file.hpp"
 #include "sluice/agent/local_port.hpp"
 #include "sluice/base/unique_fd.hpp"
-#include "sluice/link/binding_file.hpp"
 
 namespace sluice::controlplane {
 namespace {
@@ -27,7 +27,7 @@ std::string binding_text(const Tenants& tenants, const AddressBook& book) {
   for (const auto& [id, booked] : book.all())
     if (booked.expression.is_name() && booked.expression.text().starts_with("mcp/"))
       servers.push_back(id);
-  std::string text(link::binding_file::kHeader);
+  std::string text(agent::binding_file::kHeader);
   for (const auto& [number, tenant] : tenants) {
     auto bindings = tenant.bindings;
     for (const Id& server : servers) {
@@ -36,7 +36,7 @@ std::string binding_text(const Tenants& tenants, const AddressBook& book) {
         bindings.try_emplace(server, agent::Binding::kBound);
     }
     for (const auto& [destination, binding] : bindings)
-      text += link::binding_file::line_of(number, destination, binding);
+      text += agent::binding_file::line_of(number, destination, binding);
   }
   return text;
 }
@@ -74,8 +74,8 @@ void BindingFiles::publish(const config::Config& config, const Tenants& tenants,
                            const AddressBook& book) {
   for (const config::Port& port : config.ports) {
     if (!port.gateway) continue;
-    const std::string path =
-        fmt::format("{}/local/{}{}", config.router.run_dir, port.name, link::binding_file::kSuffix);
+    const std::string path = fmt::format("{}/local/{}{}", config.router.run_dir, port.name,
+                                         agent::binding_file::kSuffix);
     if (std::ranges::count(written_, path) != 0) continue;
     if (!owner_) owner_ = gateway_user();
     if (!text_) text_ = binding_text(tenants, book);

@@ -1,4 +1,4 @@
-// Maintains the file of sluice/link/binding_file.hpp next to each port for gateways. A file is
+// Maintains the file of sluice/agent/binding_file.hpp next to each port for gateways. A file is
 // either current or absent, so a crash cannot hide a rule from a gateway. Control thread only.
 #pragma once
 

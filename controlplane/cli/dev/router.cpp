@@ -12,8 +12,8 @@
 #include "controlplane/cli/dev/files.hpp"
 #include "controlplane/cli/setup/configuration.hpp"
 #include "controlplane/cli/shell/client.hpp"
+#include "sluice/agent/binding_file.hpp"
 #include "sluice/agent/pass.hpp"
-#include "sluice/link/binding_file.hpp"
 
 namespace sluice::cli::dev {
 namespace {
@@ -44,7 +44,7 @@ class Starter {
   Status start_daemons() {
     for (const config::Port& port : config_.ports) {
       if (port.gateway)
-        folder_.remove_at_end(folder_.socket_of(port.name).append(link::binding_file::kSuffix));
+        folder_.remove_at_end(folder_.socket_of(port.name).append(agent::binding_file::kSuffix));
     }
     for (const std::string name : {"dataplane", "controlplane"}) {
       const auto path = config::path_of_program("sluice-" + name);

@@ -66,7 +66,7 @@ class Bindings::Query {
     const std::string text = owner_.caller_.saved_bindings().read();
     for (auto& [server, binding] : awaited->list)
       binding =
-          link::binding_file::find(text, owner_.caller_.tenant(), id_of_name("mcp/" + server));
+          agent::binding_file::find(text, owner_.caller_.tenant(), id_of_name("mcp/" + server));
     awaited->finish(std::nullopt);
   }
 

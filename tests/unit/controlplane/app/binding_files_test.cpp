@@ -6,9 +6,9 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "sluice/agent/binding_file.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/text_file.hpp"
-#include "sluice/link/binding_file.hpp"
 
 namespace sluice::controlplane::binding_files_test {
 namespace {
@@ -31,7 +31,8 @@ class BindingFilesTest : public ::testing::Test {
   void publish() { files_.publish(config_, tenants_, book_); }
   std::string path() const { return directory_ + "/local/web.bindings"; }
   Binding saved(std::uint16_t tenant, std::string_view name = "mcp/shop") const {
-    return link::binding_file::find(read_data(path(), 4096).value_or(""), tenant, id_of_name(name));
+    return agent::binding_file::find(read_data(path(), 4096).value_or(""), tenant,
+                                     id_of_name(name));
   }
   void add_policy() {
     ASSERT_TRUE(book_.put(Expression::parse("mcp/shop").value(),

@@ -237,8 +237,8 @@ class GatewayAppsInOutage : public GatewayApps {
   void TearDown() override { ::unlink(file_.c_str()); }
 
   void save(std::uint16_t tenant, agent::Binding binding) const {
-    std::ofstream(file_) << link::binding_file::kHeader
-                         << link::binding_file::line_of(tenant, id_of_name("mcp/shop"), binding);
+    std::ofstream(file_) << agent::binding_file::kHeader
+                         << agent::binding_file::line_of(tenant, id_of_name("mcp/shop"), binding);
   }
   // Returns the capability that a new call has gone to after `ms`.
   std::string route_after(std::uint64_t ms) {

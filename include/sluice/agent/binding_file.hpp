@@ -11,7 +11,7 @@
 #include "sluice/agent/binding.hpp"
 #include "sluice/base/ids.hpp"
 
-namespace sluice::link::binding_file {
+namespace sluice::agent::binding_file {
 
 inline constexpr std::string_view kSuffix = ".bindings";  // It follows the path of a port's socket.
 inline constexpr std::string_view kHeader = "sluice-bindings 1\n";
@@ -21,13 +21,13 @@ inline std::string key_of(std::uint16_t tenant, const Id& destination) {
 }
 
 // The nil id stands for all destinations. A file has at most one line for each key.
-inline std::string line_of(std::uint16_t tenant, const Id& destination, agent::Binding binding) {
+inline std::string line_of(std::uint16_t tenant, const Id& destination, Binding binding) {
   return key_of(tenant, destination) + std::to_string(static_cast<int>(binding)) + "\n";
 }
 
 // If the text has an unknown format, no rule can be excluded, and the result is kSteered.
-inline agent::Binding find(std::string_view text, std::uint16_t tenant, const Id& destination) {
-  using enum agent::Binding;
+inline Binding find(std::string_view text, std::uint16_t tenant, const Id& destination) {
+  using enum Binding;
   if (!text.starts_with(kHeader) || !text.ends_with('\n')) return kSteered;
   const auto listed = [&](const Id& id) {
     const std::size_t at = text.find("\n" + key_of(tenant, id));
@@ -37,4 +37,4 @@ inline agent::Binding find(std::string_view text, std::uint16_t tenant, const Id
   return std::max(listed(destination), listed(Id{}));
 }
 
-}  // namespace sluice::link::binding_file
+}  // namespace sluice::agent::binding_file
