@@ -101,7 +101,7 @@ class ClientAgent::OpenCall final : public CallHandle {
   }
   bool write(std::string_view part, bool is_last, std::function<void()> on_room) override {
     agentlib::Engine& engine = agent_.engine();
-    const bool has_room = is_last || engine.takes_part(id_);
+    const bool has_room = is_last || engine.is_writable(id_);
     agentlib::Payload payload;
     if (has_room) payload = agentlib::Payload::copy(bytes_in(part));
     agent_.touch();

@@ -59,7 +59,7 @@ class Engine {
     return caller_.calls().write(call, part, flags, now_ns);
   }
   // Returns false if write() would return kFull.
-  bool takes_part(std::uint64_t call) const noexcept { return caller_.calls().is_writable(call); }
+  bool is_writable(std::uint64_t call) const noexcept { return caller_.calls().is_writable(call); }
   // Returns whether the stream's first chunk has reached an agent that accepts compressed ones.
   bool may_compress_chunks(std::uint64_t call) const noexcept {
     return caller_.calls().may_compress_chunks(call);

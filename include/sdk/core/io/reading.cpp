@@ -112,7 +112,7 @@ void Core::hand_out_events() {
     if (gets_event) --events;
     if (gets_event || (has_answer && waiter.wants_answer) ||
         (waiter.writes != 0 && engine_.has_room(waiter.writes)) ||
-        (waiter.fills != 0 && engine_.takes_part(waiter.fills)) ||
+        (waiter.fills != 0 && engine_.is_writable(waiter.fills)) ||
         (waiter.reads != 0 && engine_.is_readable(waiter.reads)))
       wake(waiter);
   };
