@@ -40,8 +40,8 @@ class Scheduler {
   void erase(const JobRow& row, DatabaseQueue::OnCommit on_commit = {});
   // Fails the jobs that were submitted with these claims.
   void deny(const std::string& claims, const std::string& why);
-  // Runs the expired timers and the periodic review. With `starts_attempts`, it also offers due
-  // jobs to workers.
+  // Runs up to 2,000 expired timers, and the periodic review. With `starts_attempts`, also offers
+  // due jobs to workers. Timers and offers wait while the database queue is congested.
   void advance(bool starts_attempts);
   // Makes the next advance() look at every lane.
   void wake() noexcept { review_ms_ = 0; }

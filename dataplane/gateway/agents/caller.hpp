@@ -184,6 +184,8 @@ class FleetCaller {
   virtual std::optional<Failure> charge_listings(std::size_t bytes) = 0;
   // Returns the cache of the MCP servers' complete lists, which all agents share.
   virtual SharedCache<mcp::ServerList>& list_cache() = 0;
+  // Returns the reader of the file that lists which MCP servers have rules or policies. The file
+  // is used when the control plane does not answer.
   virtual SavedBindings& saved_bindings() = 0;
 
  protected:

@@ -263,6 +263,8 @@ class AgentPool {
   const config::GatewayLimits& limits() const noexcept { return limits_; }
   Clock& clock() const noexcept { return clock_; }
   RouterConnection& link() const noexcept { return link_; }
+  // Returns the reader of the file that lists which MCP servers have rules or policies. The file
+  // is used when the control plane does not answer.
   SavedBindings& saved_bindings() noexcept { return saved_bindings_; }
   GatewayCounters& counters() noexcept { return counters_; }
   std::size_t agents() const noexcept { return agent_count_; }

@@ -72,7 +72,7 @@ class Gatekeeper {
   // program is slow, and otherwise as kRefusedPlaces.
   void refuse_occupied(const Peer& peer, const Frame& frame, std::uint64_t now_ns);
   // Writes how many more messages the agent can queue (none during a drain), plus 1. If a new
-  // message would have to wait, it also writes the backlog.
+  // message would have to wait, also writes the backlog, or kStalledQueue during a stall.
   void write_queue_state(Frame& acknowledgement, std::uint64_t now_ns) noexcept;
 
   const EngineInputs& inputs_;
