@@ -1,4 +1,5 @@
-// The part of the schedule of registrations that Tickets needs. RouterSelection implements it.
+// Declares the part of the schedule of registrations that Tickets needs. RouterSelection implements
+// it. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
