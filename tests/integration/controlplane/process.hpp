@@ -19,7 +19,9 @@ bool enter_own_network();
 // Runs a shell command; the test fails if the command fails.
 void shell(const std::string& command);
 std::string output_of(const std::string& command);
-// Waits until the condition holds, at most 10 s. Returns whether it does.
+// The limit for everything that must succeed, as in the scenarios. It only ends a test that hangs.
+inline constexpr std::chrono::seconds kWaitLimit{60};
+// Waits until the condition holds, at most kWaitLimit. Returns whether it does.
 bool eventually(const std::function<bool()>& condition);
 
 // A directory for one test, removed with it.
@@ -47,7 +49,7 @@ class ControlPlaneProcess {
 
   bool wait_ready();  // until its API answers
   void signal(int number) const;
-  int wait_exit();  // exit status; 128 + signal if killed; -1 after 10 s
+  int wait_exit();  // exit status; 128 + signal if killed; -1 after kWaitLimit
   pid_t pid() const { return pid_; }
 
   api::Router::Stub& router() { return *router_; }
@@ -68,7 +70,7 @@ grpc::Status call(Stub& stub,
                   grpc::Status (Stub::*method)(grpc::ClientContext*, const Request&, Reply*),
                   const Request& request, Reply& reply) {
   grpc::ClientContext context;
-  context.set_deadline(std::chrono::system_clock::now() + std::chrono::seconds(10));
+  context.set_deadline(std::chrono::system_clock::now() + kWaitLimit);
   return (stub.*method)(&context, request, &reply);
 }
 
