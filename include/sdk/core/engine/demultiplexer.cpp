@@ -1,7 +1,10 @@
 #include "sdk/core/engine/demultiplexer.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
+
+#include "sdk/core/engine/caller/held_records.hpp"
 
 namespace sluice::agentlib {
 
@@ -98,14 +101,19 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope,
                                                                        std::uint64_t now_ns) {
   if (frame.kind() == FrameKind::kAck) CallerSide::note_queue(peer, frame);
   PeerTransport::take_acknowledgement(peer, in.envelope, frame, now_ns, arrived_);
+  std::uint64_t first_cancelled = UINT64_MAX;
   for (const auto& message : arrived_) {
-    if ((message->flags & frame_flag::kReply) == 0) {
+    if (message->kind == FrameKind::kCancel) {
+      first_cancelled = std::min(first_cancelled, message->transfer);
+    } else if ((message->flags & frame_flag::kReply) == 0) {
       caller_.calls().take_arrived(peer, *message, frame, now_ns);
     } else if ((message->flags & frame_flag::kPart) != 0) {
       server_.requests().take_arrived_chunk(peer, *message);
     }
   }
   arrived_.clear();
+  if (first_cancelled != UINT64_MAX)
+    confirm_released_records(caller_.calls(), peer, first_cancelled);
 }
 
 void Demultiplexer::take_piece(Peer& peer, const Received& in, const Frame& frame,
@@ -131,6 +139,7 @@ void Demultiplexer::take_frame(const Received& in, std::uint64_t now_ns) {
   Peer* peer = identify_sender(in, frame, now_ns);
   if (peer == nullptr) return;
   transport_.take_features(*peer, frame);
+  const std::uint64_t oldest = peer->sender().oldest_transfer();
   if (frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation))
     take_acknowledgement(*peer, in, frame, now_ns);
   switch (frame.kind()) {
@@ -161,6 +170,8 @@ void Demultiplexer::take_frame(const Received& in, std::uint64_t now_ns) {
     case FrameKind::kAck:
       break;
   }
+  if (peer->sender().oldest_transfer() != oldest)
+    confirm_released_records(caller_.calls(), *peer, oldest);
   server_.records().deliver_ready(*peer);
   caller_.selector().send_if_established(*peer, now_ns);
   transport_.peers().schedule(*peer);

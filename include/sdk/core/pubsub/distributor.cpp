@@ -204,7 +204,9 @@ void Distributor::take_ended(const Event& event) {
   burst_ -= std::min<std::size_t>(burst_, 1);
   make_ready(route);
   if (failure.reason == SLUICE_OK) {
-    route.trouble.reset();
+    // A record that the subscriber has held back may have been acknowledged before the trouble.
+    if (route.trouble && engine_.receiver_status(route.subscriber()).heard_ns >= route.trouble_ns)
+      route.trouble.reset();
     for (Delivery& delivery : sent.deliveries)
       report(delivery, route.subscriber(), failure);
     return;

@@ -112,6 +112,100 @@ TEST(Records, DoNotWaitForOneThatWillNeverCome) {
   }
 }
 
+// After a confirmation, a gateway client may publish its next record through another agent.
+class RecordBehindAGap : public testing::Test, protected RecordWorld {
+ protected:
+  void SetUp() override {
+    audience = std::make_shared<Audience>(Audience{{{0, world.id(1)}}, {}});
+    publish();
+    wait();
+    world.loses = is_long;
+  }
+  static bool is_long(const std::string& datagram) { return datagram.size() > 200; }
+  static Payload payload_of(std::string_view text) {
+    return Payload::copy(std::as_bytes(std::span(text)));
+  }
+  void expect_confirmation(const Publication& result, std::uint64_t within_ns) {
+    for (const auto end_ns = world.now_ns + within_ns; !result.is_done() && world.now_ns < end_ns;)
+      step();
+    ASSERT_TRUE(result.is_done());
+    EXPECT_EQ(result.outcomes.at(world.id(1)).reason, SLUICE_OK);
+  }
+  // Publishes record 99 through agent 2, and checks what the subscriber has handled in the end.
+  void expect_after_move(const std::vector<std::size_t>& order) {
+    Fifo<Event> events;
+    world[2].submit({.to = {.id = world.id(1)},
+                     .payload = payload_of("99"),
+                     .events = &events,
+                     .is_ordered = true},
+                    world.now_ns);
+    world.flush(2);
+    run(16 * kNsPerSecond);
+    EXPECT_EQ(got[1], order);
+  }
+};
+
+TEST_F(RecordBehindAGap, IsNotPassedWhileAnEarlierOneIsRepeated) {
+  world.loses = [this, end_ns = world.now_ns + (7 * kNsPerSecond)](const std::string& datagram) {
+    return is_long(datagram) && world.now_ns < end_ns;
+  };
+  publish(false, 200);
+  expect_confirmation(*publish(), 8 * kNsPerSecond);
+  expect_after_move({0, 1, 2, 99});
+}
+
+TEST_F(RecordBehindAGap, IsNotPassedWhileAnEarlierOneIsInDoubtAfterARestart) {
+  publish(false, 200);
+  run(100 * kNsPerMs);
+  world.start(1);
+  world[1].probe(world.id(0), world.now_ns);
+  world.flush(1);
+  run(10 * kNsPerMs);
+  expect_confirmation(*publish(), 1100 * kNsPerMs);
+  expect_after_move({0, 2, 99});
+}
+
+TEST_F(RecordBehindAGap, IsNotPassedWhileACancellationIsLost) {
+  world.loses = [this, end_ns = world.now_ns + kNsPerSecond](const std::string& datagram) {
+    return is_long(datagram) ||
+           (world.now_ns < end_ns && datagram.size() >= sizeof(Envelope) + sizeof(Frame) &&
+            load<Frame>(datagram.data() + sizeof(Envelope)).kind() == FrameKind::kCancel);
+  };
+  world[0].submit({.to = {.id = world.id(1)},
+                   .payload = payload_of(std::string(200, ' ')),
+                   .deadline_ns = world.now_ns + (100 * kNsPerMs)},
+                  world.now_ns);
+  expect_confirmation(*publish(), 1600 * kNsPerMs);
+  expect_after_move({0, 1, 99});
+}
+
+TEST_F(RecordBehindAGap, DoesNotWaitForAMessageThatARestartHasEnded) {
+  world[0].submit({.to = {.id = world.id(1)}, .payload = payload_of(std::string(200, ' '))},
+                  world.now_ns);
+  run(100 * kNsPerMs);
+  world.start(1);
+  world[1].probe(world.id(0), world.now_ns);
+  world.flush(1);
+  run(10 * kNsPerMs);
+  expect_confirmation(*publish(), 1100 * kNsPerMs);
+  expect_after_move({0, 1, 99});
+}
+
+TEST_F(RecordBehindAGap, StillSucceedsAtItsTimeLimit) {
+  publish(false, 200);
+  expect_confirmation(*publish(false, 10, kNsPerSecond), 1100 * kNsPerMs);
+}
+
+TEST_F(RecordBehindAGap, DoesNotCauseASecondWaitForADeadSubscriber) {
+  publish(false, 200, kNsPerSecond);
+  publish();
+  run(10 * kNsPerMs);
+  world.stop(1);
+  run(8 * kNsPerSecond);
+  publish();
+  EXPECT_LT(wait(), 30 * kNsPerMs);
+}
+
 TEST(Records, AnUnresponsiveSubscriberIsAwaitedOnceAndAgainAfterItsRestart) {
   for (const std::uint64_t timeout_ns : {std::uint64_t{0}, 2 * kNsPerSecond}) {
     RecordWorld w;

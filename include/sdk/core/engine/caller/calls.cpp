@@ -6,6 +6,7 @@
 #include <string>
 #include <utility>
 
+#include "sdk/core/engine/caller/held_records.hpp"
 #include "sdk/core/engine/common/tool_call.hpp"
 
 namespace sluice::agentlib {
@@ -318,7 +319,8 @@ void Calls::mark_delivered(Call& call, Peer& peer, std::uint64_t transfer, std::
   Receiver& receiver = call.state.emplace<AwaitingReply>();
   receiver = {&peer, transfer, now_ns};
   call.attempts.missing_ns = 0;
-  if (call.wants_reply() || call.upload) {
+  const bool may_be_held = call.options.is_ordered && callee_of(peer).queue.keeps_order();
+  if (call.wants_reply() || call.upload || may_be_held) {
     update(call, now_ns);
     if (call.upload) send_chunks(call, now_ns);
     return;
@@ -350,6 +352,8 @@ void Calls::advance(std::uint64_t now_ns) {
 
 void Calls::handle_timer(Call& call, std::uint64_t now_ns) {
   if (auto* sending = call.as<Sending>()) sending->heard_ns = sending->message->acknowledged_ns();
+  if (is_held_record(call) && call.receiver()->transfer > first_awaited_transfer(*call.peer()))
+    call.receiver()->heard_ns = call.peer()->heard_ns();
   const auto cause = timers_.overdue(call, now_ns);
   if (!cause) return update(call, now_ns);
   switch (*cause) {

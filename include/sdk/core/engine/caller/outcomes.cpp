@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "sdk/core/engine/caller/calls.hpp"
+#include "sdk/core/engine/caller/held_records.hpp"
 
 namespace sluice::agentlib {
 
@@ -13,8 +14,10 @@ void Calls::succeed(sluice_event_kind kind, Call& call, MessagePtr message) {
 }
 
 void Calls::fail(Call& call, Failure failure, std::uint64_t now_ns) {
+  // The receiver has the message, and releases it without this agent's help.
+  if (is_held_record(call)) return succeed(SLUICE_EVENT_DELIVERED, call, nullptr);
   // Later ordered messages would wait for this one, even at a restarted receiver.
-  if (call.options.is_ordered ||
+  if (call.options.is_ordered || delays_records(call) ||
       (failure.reason != SLUICE_REFUSED && failure.reason != SLUICE_RESTARTED))
     send_cancel(call);
   if (call.attempts.may_have_run && failure.delivered == SLUICE_NOT_DELIVERED) {
@@ -44,7 +47,8 @@ void Calls::retry_or_fail(Call& call, Failure failure, std::uint64_t now_ns) {
   }
   call.attempts.may_have_run =
       call.attempts.may_have_run || failure.delivered != SLUICE_NOT_DELIVERED;
-  if (failure.reason != SLUICE_RESTARTED) send_cancel(call);  // it may have received pieces
+  if (failure.reason != SLUICE_RESTARTED || delays_records(call))
+    send_cancel(call);  // it may have received pieces
   restart(call, now_ns);
 }
 

@@ -1,0 +1,51 @@
+#include "sdk/core/engine/caller/held_records.hpp"
+
+#include <algorithm>
+#include <ranges>
+
+namespace sluice::agentlib {
+namespace {
+
+auto calls_from(const Peer& peer, std::uint64_t transfer) {
+  const ByTransfer<Call>& calls = callee_of(peer).calls;
+  return std::ranges::subrange(
+      std::ranges::lower_bound(calls, transfer, {}, [](const auto& item) { return item.first; }),
+      calls.end());
+}
+
+// Returns the first call between these transfers, excluding `end`, whose message is held.
+Call* find_held_record(const Peer& peer, std::uint64_t first, std::uint64_t end) {
+  for (const auto& [transfer, call] : calls_from(peer, first)) {
+    if (transfer >= end) break;
+    if (is_held_record(*call)) return call;
+  }
+  return nullptr;
+}
+
+}  // namespace
+
+// The receiver keeps waiting for a cancelled transfer until the cancellation arrives.
+std::uint64_t first_awaited_transfer(const Peer& peer) noexcept {
+  std::uint64_t first = peer.sender().oldest_transfer();
+  for (const auto& message : peer.sender().messages())
+    if (message->kind == FrameKind::kCancel) first = std::min(first, message->transfer);
+  return first;
+}
+
+bool delays_records(const Call& call) {
+  const auto* sending = call.as<Sending>();
+  return sending != nullptr && sending->transfer != 0 &&
+         std::ranges::any_of(calls_from(*sending->peer, sending->transfer + 1),
+                             [](const auto& item) { return item.second->options.is_ordered; });
+}
+
+void confirm_released_records(Calls& calls, const Peer& peer, std::uint64_t first) {
+  if (find_held_record(peer, first, peer.sender().oldest_transfer()) == nullptr) return;
+  const std::uint64_t end = first_awaited_transfer(peer);
+  while (Call* call = find_held_record(peer, first, end)) {
+    first = call->receiver()->transfer;
+    calls.succeed(SLUICE_EVENT_DELIVERED, *call, nullptr);
+  }
+}
+
+}  // namespace sluice::agentlib

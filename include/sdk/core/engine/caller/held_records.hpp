@@ -1,0 +1,27 @@
+// A receiver acknowledges an ordered message at once, but holds it back until all earlier transfers
+// of its sender have ended. The call stays open for that time, because its program may send the
+// next message through another agent, as a gateway client does when it moves. One thread.
+#pragma once
+
+#include <cstdint>
+
+#include "sdk/core/engine/caller/calls.hpp"
+
+namespace sluice::agentlib {
+
+// Returns whether the receiver has this call's ordered message, but may still hold it back.
+inline bool is_held_record(const Call& call) noexcept {
+  return call.options.is_ordered && call.is<AwaitingReply>();
+}
+
+// Returns the oldest transfer of this agent for which the peer may still be waiting.
+std::uint64_t first_awaited_transfer(const Peer& peer) noexcept;
+
+// Returns whether the receiver may hold back an ordered message until this call's message arrives.
+bool delays_records(const Call& call);
+
+// Completes the calls of the held messages that the peer has certainly released. It skips the
+// transfers before `first`.
+void confirm_released_records(Calls& calls, const Peer& peer, std::uint64_t first);
+
+}  // namespace sluice::agentlib
