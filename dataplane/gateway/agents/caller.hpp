@@ -102,6 +102,8 @@ struct Ask {
   // Routes a tool call for "@mcp/NAME" through this capability; see
   // sdk/core/engine/common/tool_call.hpp.
   std::string_view function = {};
+  // With kFlush, the client will publish its next records on another connection.
+  bool is_final = false;
 };
 
 // Holds one part of a reply. The last part ends the call, and may be empty. In a call to all

@@ -58,6 +58,7 @@ std::expected<std::unique_ptr<CallHandle>, Failure> PubSubCalls::begin(const Ask
   if (auto refusal = refusal_of(ask)) return std::unexpected(std::move(*refusal));
   Operation& operation = operations_.emplace_back(account_);
   operation.mode = ask.mode;
+  operation.is_final = ask.is_final;
   if (ask.timeout_ms != 0)
     operation.deadline_ns = account_->pool.clock().now_ns() + ask.timeout_ms * kNsPerMs;
   if (auto refusal = begin_operation(operation, ask)) {
@@ -185,8 +186,14 @@ std::optional<PubSubCalls::Reply> PubSubCalls::take_reply(const Operation& opera
   if (operation.mode == Mode::kFlush) {
     agentlib::Publisher& publisher = agent_.driver().publisher();
     if (operation.call == nullptr) return std::string();  // The next flush reports its count.
-    if (owed_queries_ == 0 && publisher.is_flushed(operation.id))
+    const bool is_done =
+        operation.is_final ? !publisher.is_busy() : publisher.is_flushed(operation.id);
+    if (owed_queries_ == 0 && is_done) {
+      // The remaining records were reported as failed, and would arrive behind the client's next
+      // ones.
+      if (operation.is_final) publisher.close(pool.clock().now_ns());
       return std::to_string(publisher.take_unconfirmed());
+    }
     if (pool.clock().now_ns() < operation.deadline_ns) return std::nullopt;
     return std::unexpected(failure_from(agentlib::flush_timeout()));
   }

@@ -47,6 +47,7 @@ class PubSubCalls {
     // This is the session's id of the operation, or the publisher's flush mark.
     std::uint64_t id = 0;
     Mode mode = Mode::kWant;
+    bool is_final = false;  // See Ask::is_final.
     // Each pair has the id and the memory size of a selector that is added or removed.
     std::vector<std::pair<Id, std::size_t>> selectors;
     MemoryCharge memory;

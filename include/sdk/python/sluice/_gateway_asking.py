@@ -214,10 +214,11 @@ class Asking(Events):
             raise event.value
         return bytes(event.value)
 
-    def _begin_on_lane(self, lane: Lane, mode: str, data: bytes, on_end: Callable[[Any], None] | None = None) -> None:
+    def _begin_on_lane(self, lane: Lane, mode: str, data: bytes, on_end: Callable[[Any], None] | None = None,
+                       **fields: Any) -> None:
         """Starts a call of the SDK itself on the lane's present connection, ahead of the waiting calls."""
         assert lane.connection is not None
-        call = self._selector_call({"mode": mode}, REPEATABLE, None)
+        call = self._selector_call({"mode": mode, **fields}, REPEATABLE, None)
         call.lane, call.on_end = lane, on_end
         self._asked[call.id] = call
         self._start(call, data, lane.connection)

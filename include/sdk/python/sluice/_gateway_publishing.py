@@ -33,6 +33,7 @@ class Publishing(Asking):
         # So many queued records have gone to a gateway, and have been accounted for by a flush or as unconfirmed.
         self._sent = self._settled = 0
         self._sent_before_leaving = 0
+        self._has_failures = False  # The gateway has reported failed deliveries, which it may still be attempting.
         self._unconfirmed = 0
 
     def affected(self, record: bytes, timeout: float | None) -> Recipients:
@@ -111,7 +112,9 @@ class Publishing(Asking):
         if call.lane is self._records and connection.is_recent:
             self._sent += self._batches.get(call.id, 0)
             if call.fields["mode"] == "flush":
-                call.on_end = functools.partial(self._end_flush, self._sent)
+                call.on_end = functools.partial(self._end_flush, self._sent, "final" in call.fields)
+            elif call.fields["mode"] == "publish":
+                call.on_end = self._end_publish
         super()._start(call, data, connection)
 
     def _end_batch(self, call: Call, size: int, outcome: Any) -> None:
@@ -125,16 +128,23 @@ class Publishing(Asking):
         if self._queued and len(self._batches) < _OPEN_BATCHES and not self._is_closed:
             self._send_batch()
 
-    def _end_flush(self, sent_before: int, outcome: Any) -> None:
+    def _end_publish(self, outcome: Any) -> None:
+        self._has_failures |= isinstance(outcome, Error) or bool(json.loads(bytes(outcome)).get("failed"))
+
+    def _end_flush(self, sent_before: int, is_final: bool, outcome: Any) -> None:
         if not isinstance(outcome, Error):
             self._settled = max(self._settled, sent_before)
-            self._unconfirmed += int(bytes(outcome))
+            count = int(bytes(outcome))
+            self._unconfirmed += count
+            self._has_failures |= count > 0 and not is_final
 
     def _flush_old_connection(self) -> None:
         old = self._records.connection
-        if old is not None and not old.is_ending and self._sent > max(self._settled, self._sent_before_leaving):
+        is_needed = self._has_failures or self._sent > max(self._settled, self._sent_before_leaving)
+        self._has_failures = False
+        if old is not None and not old.is_ending and is_needed:
             self._sent_before_leaving = self._sent
-            self._begin_on_lane(self._records, "flush", b"")
+            self._begin_on_lane(self._records, "flush", b"", final=True)
 
     def _write_off(self) -> None:
         """A flush confirms only the records of its own connection."""

@@ -51,6 +51,7 @@ export interface Purpose {
   to?: string;
   mode: string;
   record_bytes?: number;
+  final?: true | undefined;
   /** In a call to sluice-jobs, this is the destination that a submission's span names, or '' for no span. */
   tracedAs?: string;
 }
@@ -183,7 +184,7 @@ export class Asking {
         timeout_ms: wholeMs(call.timeLeftMs()), priority: priorityOf(options, parent),
         wait_ms: wholeMs(waitMs || undefined), silence_ms: wholeMs(silenceMs || undefined),
         parent: ofParent && followed?.number, record_bytes: purpose.record_bytes, traceparent: context?.traceparent,
-        tracestate: context?.tracestate, trace: options.trace ? true : undefined});
+        tracestate: context?.tracestate, trace: options.trace ? true : undefined, final: purpose.final});
       return true;
     };
     if (parts) void this.#upload(call, parts, start, waitMs);

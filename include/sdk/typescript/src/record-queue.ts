@@ -28,6 +28,8 @@ export class RecordQueue {
   #settled = 0;
   #sentBeforeLeaving = 0;
   #unconfirmed = 0;
+  /** The gateway has reported failed deliveries, which it may still be attempting. */
+  #hasFailures = false;
   readonly lane: Lane =
     new Lane(() => this.asking.gateways.current, () => this.#writeOff(), () => this.#flushOldConnection());
 
@@ -74,15 +76,21 @@ export class RecordQueue {
     return count;
   }
 
-  #flush(isUrgent: boolean, timeoutMs?: number): Promise<unknown> {
+  noteFailures(count: number): void {
+    this.#hasFailures ||= count > 0;
+  }
+
+  #flush(isFinal: boolean, timeoutMs?: number): Promise<unknown> {
     let sentBefore = 0;
     const started = () => void (sentBefore = this.#sent);
     const answered = (data: Uint8Array) => {
       this.#settled = Math.max(this.#settled, sentBefore);
-      this.#unconfirmed += Number(decoder.decode(data));
+      const count = Number(decoder.decode(data));
+      this.#unconfirmed += count;
+      if (!isFinal) this.noteFailures(count);
     };
-    return this.asking.inOrder({lane: this.lane, isUrgent, started, answered}, {mode: 'flush'}, EMPTY,
-      {timeoutMs, repeatable: true});
+    return this.asking.inOrder({lane: this.lane, isUrgent: isFinal, started, answered},
+      {mode: 'flush', final: isFinal || undefined}, EMPTY, {timeoutMs, repeatable: true});
   }
 
   #batchWithRoom(bytes: number): Batch {
@@ -115,7 +123,9 @@ export class RecordQueue {
   }
 
   #flushOldConnection(): void {
-    if (!this.lane.connection?.isUp || this.#sent <= Math.max(this.#settled, this.#sentBeforeLeaving)) return;
+    const isNeeded = this.#hasFailures || this.#sent > Math.max(this.#settled, this.#sentBeforeLeaving);
+    this.#hasFailures = false;
+    if (!this.lane.connection?.isUp || !isNeeded) return;
     this.#sentBeforeLeaving = this.#sent;
     this.#flush(true).catch(() => undefined);
   }

@@ -40,6 +40,13 @@ const SOON_MS = 1000;
 const GAP = "this agent's subscriptions were interrupted, so records and messages may have been lost";
 const AT_ONCE = 10_000; // of at most 500 bytes each
 
+function recipientsIn(data: Uint8Array): Recipients {
+  const found = new Message(data, {})
+    .json<{agents: string[]; failed: Record<string, Fields>; silent_routers: string[]}>();
+  const failed = Object.entries(found.failed).map(([id, fields]) => [id, errorOf({fields})] as const);
+  return {agents: found.agents, failed: Object.fromEntries(failed), silentRouters: found.silent_routers};
+}
+
 /** @internal */
 export class Selectors {
   readonly #wanted = new Set<string>();
@@ -105,12 +112,15 @@ export class Selectors {
     const purpose = {mode, record_bytes: payload === undefined ? undefined : first.length};
     this.queue.send();
     const given = {timeoutMs: options.timeoutMs, traceparent, tracestate};
-    const data = await (mode === 'publish' ? this.asking.inOrder({lane: this.queue.lane}, purpose, both, given) :
-      this.asking.call(purpose, both, given).whole(Infinity));
-    const found = new Message(data ?? EMPTY, {})
-      .json<{agents: string[]; failed: Record<string, Fields>; silent_routers: string[]}>();
-    const failed = Object.entries(found.failed).map(([id, fields]) => [id, errorOf({fields})] as const);
-    return {agents: found.agents, failed: Object.fromEntries(failed), silentRouters: found.silent_routers};
+    if (mode === 'affected') return recipientsIn(await this.asking.call(purpose, both, given).whole(Infinity) ?? EMPTY);
+    let recipients!: Recipients;
+    const answered = (data: Uint8Array) => {
+      recipients = recipientsIn(data);
+      this.queue.noteFailures(Object.keys(recipients.failed).length);
+    };
+    const failed = () => this.queue.noteFailures(1);
+    await this.asking.inOrder({lane: this.queue.lane, answered, failed}, purpose, both, given);
+    return recipients;
   }
 
   /** The warning is repeated when the gap ends, because only then can a program reload its state safely. */

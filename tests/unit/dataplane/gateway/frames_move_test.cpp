@@ -368,6 +368,29 @@ TEST_F(GatewayMove, AFlushIsAcceptedUntilTheEnd) {
   EXPECT_EQ(client_->next().payload, "0");
 }
 
+TEST_F(GatewayMove, OnlyAFinalFlushEndsBackgroundDeliveries) {
+  connect();
+  world_.knows_all = true;
+  world_.subscriber = id_of_name("a/b/c/7");
+  const auto publish = [this](const std::string& text) {
+    sender_->say(kCall, number_ += 2, R"({"mode":"publish","record_bytes":7})",
+                 R"({"a":1})" + text);
+    for (int round = 0; round < 500 && sender_->got.empty(); ++round)
+      wait(10);
+    return sender_->next().payload;
+  };
+  for (const bool is_final : {true, false}) {
+    world_.unreachable = world_.subscriber;
+    EXPECT_THAT(publish("a"), HasSubstr("not delivered"));
+    EXPECT_THAT(publish("b"), HasSubstr("without waiting"));
+    sender_->say(kCall, number_ += 2, fmt::format(R"({{"mode":"flush","final":{}}})", is_final));
+    EXPECT_EQ(sender_->next().payload, "0");
+    world_.unreachable = {};
+    wait(3000);
+    EXPECT_EQ(arrivals().contains('b'), !is_final);
+  }
+}
+
 TEST_F(GatewayMove, AStandInHandsOverItsBacklog) {
   connect(R"(,"stands_in_for":"a/b/c/7")");
   send("ab", "send", "@web/a");

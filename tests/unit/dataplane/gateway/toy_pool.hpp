@@ -16,6 +16,7 @@
 #include "sluice/agent/refusal.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/wire/heartbeat.hpp"
+#include "sluice/wire/subscribers.hpp"
 
 namespace sluice::gateway::toy {
 
@@ -84,6 +85,8 @@ class World final : public RouterConnection {
   bool is_away = false;
   bool takes_reports = false;
   bool merges_stand_ins = false;
+  Id subscriber;   // If this is set, lookups find this agent for every record.
+  Id unreachable;  // Messages to this agent are treated as if it were not registered.
   int reports_to_lose = 0;
   std::vector<std::string> reports;  // of calls
   std::size_t registrations = 0;
@@ -105,7 +108,8 @@ class World final : public RouterConnection {
     const std::string_view payload = bytes.substr(kEnvelopeBytes);
     if (type == MessageType::kData) {
       if ((envelope.flags & message_flag::kTrace) != 0) ++traced;
-      if (const auto to = ports.find(envelope.destination); to != ports.end())
+      if (const auto to = ports.find(envelope.destination);
+          to != ports.end() && to->first != unreachable)
         return pool.take(to->second, std::as_bytes(std::span(bytes)));
       if (!knows_all || (envelope.flags & message_flag::kNotify) == 0) return;
       envelope.reason = std::to_underlying(NoticeReason::kUnknownDestination);
@@ -168,6 +172,11 @@ class World final : public RouterConnection {
       for (const auto& [name, port] : offered_)
         if (known != ports.end() && known->second == port) member.bytes(5, name);
       reply.bytes(3, member.bytes(1, id).take());
+    }
+    if (!fields(resolve, 20).empty() && subscriber != Id{}) {
+      const SubscriberMatch match{subscriber, Big64(UINT64_MAX), Big64(0), Big32(0), 1};
+      const std::string_view matches(reinterpret_cast<const char*>(&match), sizeof match);
+      reply.bytes(20, ProtobufWriter().bytes(5, matches).number(7, 1000).take());
     }
     if (!fields(resolve, 3).empty() && !offered_.empty()) {
       const Id id = id_of_name(offered_.begin()->first);

@@ -34,6 +34,7 @@ class ScriptedConnection:
             "name" if hello.get("instance") == "chosen" else "anonymous"
         self.events = []
         self.backlog = None
+        self.final_flushes = 0
         self.is_up = False
         self.pings = 0
         self._numbers = itertools.count(2, 2)
@@ -96,6 +97,7 @@ class ScriptedConnection:
             words = payloads_in(data) if verb == "enqueue" else sorted(data.decode().split())
             if "parent" in fields:
                 words += "for", self._messages[fields["parent"]]
+            self.final_flushes += fields.get("final", False)
             self._open[verb].append(frame.call)
             self.events.append(" ".join([verb, *words]))
         elif frame.kind != CANCEL:

@@ -136,6 +136,8 @@ class MovesTest(Case):
         if subject == "program":
             event = await self.next_event(self.events, lambda event: event.startswith(f"{verb} "))
             self.assertRegex(event, " ".join(words) if verb == "warns" else f"^{text}$")
+        elif verb == "final":
+            self.assertEqual(connection.final_flushes, int(words[0]))
         elif verb == "backlog":
             await self.until(lambda: str(connection.backlog).lower() == words[0])
         else:
