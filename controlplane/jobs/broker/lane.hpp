@@ -79,6 +79,7 @@ class JobLane {
   std::string obstacle;  // This text explains why the latest job could not start.
   std::int64_t paused_until_ms = 0;
   std::int64_t missing_since_ms = kNeverMs;  // Jobs have been due without a replica since then.
+  bool is_paused = false;  // An operator has paused the lane.
   bool is_queued = false;  // The lane is in its tenant's round-robin queue in the scheduler.
 
  private:

@@ -12,9 +12,11 @@ Scheduler::~Scheduler() {
 
 void Scheduler::add(const LaneKey& lane, Header header, const Terms& terms,
                     std::optional<std::string_view> payload) {
+  const auto [entry, is_new] = lanes_.try_emplace(lane, lane);
+  if (is_new) entry->second.is_paused = is_paused_(lane);
   OpenJob& job = jobs_[header.id];
   job = {.header = header,
-         .lane = &lanes_.try_emplace(lane, lane).first->second,
+         .lane = &entry->second,
          .priority = static_cast<std::uint8_t>(terms.priority())};
   use_pass(job, terms);
   // A job behind a long backlog would occupy the cache for too long.
@@ -108,6 +110,24 @@ void Scheduler::deny(const std::string& claims, const std::string& why) {
   if (pass != passes_.end() && std::exchange(pass->second.denial, why).empty()) has_denials_ = true;
 }
 
+void Scheduler::pause_lanes(std::function<bool(const LaneKey&)> is_paused) {
+  is_paused_ = std::move(is_paused);
+  for (auto& [key, lane] : lanes_) {
+    lane.is_paused = is_paused_(key);
+    if (!lane.is_paused) continue;
+    for (OpenJob* job : std::vector(lane.offers()))
+      withdraw(*job);
+  }
+  wake();
+}
+
+std::string Scheduler::obstacle_of(const OpenJob& job) const {
+  if (job.header.state == State::kRunning) return {};
+  if (job.header.due_ms > now_ms()) return "it is not due yet";
+  if (job.lane->is_paused) return "its destination is paused";
+  return job.lane->obstacle.empty() ? "it is waiting for its turn" : job.lane->obstacle;
+}
+
 void Scheduler::on_timer(OpenJob& job) {
   const PassUse& pass = job.pass->second;
   if (!pass.denial.empty()) return fail(job, {.reason = SLUICE_DENIED, .text = pass.denial});
@@ -185,7 +205,7 @@ void Scheduler::start_attempts() {
     JobLane& lane = *tenant->lanes.front();
     tenant->lanes.pop_front();
     lane.is_queued = false;
-    OpenJob* job = now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;
+    OpenJob* job = !lane.is_paused && now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;
     if (job == nullptr || job->timer_ms <= now_ms()) continue;  // The job is about to expire.
     if (!ledger_.usage().has_room_for_results(lane.key)) {
       lane.obstacle = "there was no space for its result";

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <deque>
 #include <expected>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -40,6 +41,11 @@ class Scheduler {
   void erase(const JobRow& row, DatabaseQueue::OnCommit on_commit = {});
   // Fails the jobs that were submitted with these claims.
   void deny(const std::string& claims, const std::string& why);
+  // Pauses the present and future lanes that `is_paused` selects, and resumes all others. Running
+  // attempts continue. Call this again whenever the selection changes.
+  void pause_lanes(std::function<bool(const LaneKey&)> is_paused);
+  // Explains why the job waits, as in "its replicas are busy". The text is empty if the job runs.
+  std::string obstacle_of(const OpenJob& job) const;
   // Runs up to 2,000 expired timers, and the periodic review. With `starts_attempts`, also offers
   // due jobs to workers. Timers and offers wait while the database queue is congested.
   void advance(bool starts_attempts);
@@ -129,6 +135,7 @@ class Scheduler {
   std::map<LaneKey, JobLane> lanes_;
   std::map<std::uint16_t, Tenant> tenants_;
   Passes passes_;
+  std::function<bool(const LaneKey&)> is_paused_ = [](const LaneKey&) { return false; };
   std::unordered_map<std::uint64_t, Attempt> attempts_;  // The key is the token.
   std::int64_t attempt_bytes_ = 0;  // The jobs with an attempt occupy this much memory.
   std::int64_t cache_bytes_ = 0;  // The bodies of jobs without an attempt occupy this much memory.
