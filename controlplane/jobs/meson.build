@@ -19,7 +19,7 @@ job_parts_dep = declare_dependency(sources: job_parts_proto[1], dependencies: pr
 
 jobs_parts = [agent_dep, config_dep, fmt_dep, job_parts_dep, libpq_dep, sqlite_dep]
 jobs_dep = declare_dependency(dependencies: jobs_parts, link_with: static_library('sluice_jobs',
-  'store/database.cpp', 'store/postgres.cpp',
+  'store/beat_file.cpp', 'store/database.cpp', 'store/postgres.cpp',
   'store/postgres_bulk.cpp', 'store/sqlite.cpp', 'store/tables.cpp', 'store/vault.cpp',
   'broker/attempts.cpp', 'broker/broker.cpp', 'broker/database_queue.cpp', 'broker/lane.cpp', 'broker/ledger.cpp',
   'broker/request.cpp', 'broker/scheduler.cpp', 'broker/service.cpp', 'broker/sweeper.cpp', 'broker/usage.cpp',

@@ -21,6 +21,8 @@ struct JobFacts {
   std::string port_error;
   std::vector<std::string> unserved_tenants;  // on all routers
   std::string store_error;
+  std::string blockage;
+  std::uint64_t lost_transactions = 0;
   bool is_split = false;
   std::string nearly_full;
   std::map<std::string, std::uint64_t> with_previous_key;  // open jobs, by the tenant's name

@@ -34,6 +34,18 @@ void jobs_store_failing(const Facts& facts, Found& found) {
     found.add("jobs", "sluice-jobs cannot use its database: " + facts.jobs.store_error);
 }
 
+void jobs_blocked(const Facts& facts, Found& found) {
+  if (!facts.jobs.blockage.empty())
+    found.add("jobs", "the database keeps failing for some jobs: " + facts.jobs.blockage);
+}
+
+void jobs_lost(const Facts& facts, Found& found) {
+  if (facts.jobs.lost_transactions == 0) return;
+  found.add("jobs", fmt::format("the database has lost {}, so confirmed jobs may be missing, and "
+                                "finished jobs may run again",
+                                quantities::counted(facts.jobs.lost_transactions, "transaction")));
+}
+
 void jobs_split(const Facts& facts, Found& found) {
   if (facts.jobs.is_split)
     found.add("jobs",
@@ -96,6 +108,13 @@ constexpr Row kRows[] = {
     {"jobs_store_failing", Severity::kStops, {"SluiceJobsStoreFailing"},
      "sluice-jobs cannot use its database, and rejects new jobs",
      "repair the database or its disk; sluice-jobs then continues by itself", jobs_store_failing},
+    {"jobs_blocked", Severity::kHarms, {"SluiceJobsBlocked"},
+     "The database keeps failing for some jobs",
+     "check the database's free space, time limits and log; other jobs continue", jobs_blocked},
+    {"jobs_lost", Severity::kHarms, {"SluiceJobsLost"},
+     "The database has lost committed transactions",
+     "check that sluice-jobs uses the right server, and submit recent jobs again with their keys; "
+     "this warning ends after a day, or when sluice-jobs restarts", jobs_lost},
     {"jobs_split", Severity::kStops, {"SluiceJobsSplit"},
      "The job daemons of a cluster use different databases",
      "give all daemons one database (jobs.database-file), then restart this router's sluice-jobs",

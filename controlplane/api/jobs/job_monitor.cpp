@@ -75,6 +75,8 @@ health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {
       facts.unserved_tenants.push_back(calls_.tenants().at(id).name);
   }
   facts.store_error = report_.store_error();
+  facts.blockage = report_.blockage();
+  facts.lost_transactions = report_.lost_transactions();
   facts.is_split = report_.role() == jobs::link::Report::SPLIT;
   facts.nearly_full = report_.nearly_full();
   for (const jobs::link::Backlog& backlog : report_.tenants()) {

@@ -38,13 +38,21 @@ void Scheduler::begin_attempt(OpenJob& job) {
     return send(job);
   }
   ledger_.database_queue().find(
-      {job.header.id, Kind::kPayload}, [this, token = job.token, &job](const JobRow* row) {
+      {job.header.id, Kind::kPayload},
+      [this, token = job.token, &job](const JobRow* row) {
         if (!attempts_.contains(token)) return;
         auto terms = row != nullptr ? ledger_.terms_of(*row) : std::nullopt;
         auto payload = row != nullptr ? ledger_.data_of(*row) : std::nullopt;
         if (!terms || !payload) return fail(job, damage_failure());
         job.body = std::make_unique<Body>(Body{std::move(*terms), std::move(*payload)});
+        job.is_blocked = false;
         send(job);
+      },
+      [this, token = job.token, &job](const LaneKey*) {
+        if (!attempts_.contains(token)) return;
+        job.is_blocked = true;
+        job.header.due_ms = now_ms() + 10'000;
+        requeue(job);
       });
 }
 

@@ -62,7 +62,8 @@ std::optional<Broker::Task> Broker::advance() {
 std::int64_t Broker::next_task_ms() const noexcept {
   if (has_task_) return kNeverMs;
   if (!leadership_ || error_) return task_ms_ + 500;
-  return commit_ms_ + (leadership_->ledger.database_queue().has_marks() ? 20 : 2000);
+  const DatabaseQueue& database_queue = leadership_->ledger.database_queue();
+  return database_queue.commit_ms() + (database_queue.has_marks() ? 20 : 2000);
 }
 
 std::int64_t Broker::wait_ms() const {
@@ -81,11 +82,15 @@ Broker::Task Broker::task_for(Work work, OnSuccess on_success) {
   return {[result, work = std::move(work)] { *result = work(); },
           [this, result, on_success] {
             has_task_ = false;
-            // A commit that succeeds between failing reads does not end the outage.
-            if (has_read_last_ || !leadership_) has_failed_read_ = leadership_ && !*result;
-            is_connected_ = result->has_value();
+            if (const std::int64_t lost = database_.take_lost(); lost != 0) {
+              lost_transactions_ = lost_transactions() + lost;
+              lost_ms_ = clock_.steady_ms();
+            }
+            if (!*result && leadership_ && !failed_batch_)
+              failed_batch_ = FailedBatch{result->error(), clock_.steady_ms() - task_ms_};
             if (!*result) return note_error(result->error(), task_ms_);
-            if (!has_failed_read_) error_.reset();
+            error_.reset();
+            failed_batch_.reset();
             on_success(*result);
           }};
 }
@@ -104,24 +109,36 @@ std::optional<Broker::Task> Broker::next_task(bool resigns) {
           leadership_ = std::make_unique<Leadership>(*this, head->is_restored);
         });
   }
+  if (failed_batch_) return is_due ? std::optional(recovery_task(*failed_batch_)) : std::nullopt;
   DatabaseQueue& database_queue = leadership_->ledger.database_queue();
-  const bool wants_commit = is_due || (is_connected_ && (database_queue.has_changes() || resigns));
+  const bool is_last = resigns && !database_queue.has_changes() && !database_queue.has_marks();
   // Reads are what leads to new submissions, so a daemon that resigns does no more of them.
-  if (is_connected_ && !resigns && database_queue.has_reads() &&
-      !(wants_commit && has_read_last_)) {
-    has_read_last_ = true;
-    return task_for(
-        [this, reader = database_queue.begin_reads()] { return database_.read(reader); },
-        [&database_queue](const Status&) { database_queue.end_reads(); });
+  auto batch =
+      database_queue.begin_batch(is_due || (resigns && !database_queue.has_changes()), !resigns);
+  if (!batch) return std::nullopt;
+  const auto end_batch = [this, &database_queue] {
+    database_queue.end_batch(clock_.steady_ms() - task_ms_);
+  };
+  if (batch->reader) {
+    return task_for([this, reader = std::move(batch->reader)] { return database_.read(reader); },
+                    [end_batch](const Status&) { end_batch(); });
   }
-  if (!wants_commit) return std::nullopt;
-  has_read_last_ = false;
-  commit_ms_ = now_ms;
-  const bool is_last = resigns && !database_queue.has_changes();
-  return task_for([this, changes = database_queue.begin_commit(), clock = clock_.stored(),
+  return task_for([this, changes = batch->changes, clock = clock_.stored(),
                    is_last] { return database_.commit(changes, clock, is_last); },
-                  [this, &database_queue, is_last](const Result<bool>& still_leads) {
-                    *still_leads && !is_last ? database_queue.end_commit() : leadership_.reset();
+                  [this, end_batch, is_last](const Result<bool>& still_leads) {
+                    *still_leads && !is_last ? end_batch() : leadership_.reset();
+                  });
+}
+
+Broker::Task Broker::recovery_task(const FailedBatch& batch) {
+  using Recovery = Database::Recovery;
+  return task_for([this, clock = clock_.stored()] { return database_.recover(clock); },
+                  [this, batch](const Result<Recovery>& recovery) {
+                    if (*recovery == Recovery::kDeposed) return leadership_.reset();
+                    DatabaseQueue& database_queue = leadership_->ledger.database_queue();
+                    if (*recovery == Recovery::kCommitted)
+                      return database_queue.end_batch(batch.took_ms);
+                    database_queue.fail_batch(batch.took_ms, batch.error);
                   });
 }
 

@@ -70,13 +70,26 @@ class Broker {
   const std::string& database_id() const noexcept { return database_id_; }
   // Returns the database's latest error, until the database works again.
   const std::optional<Error>& error() const noexcept { return error_; }
-  // Returns whether the database has had an error for at least kOutageMs.
+  // Returns whether the database has had an error for longer than one failed batch can explain.
   bool is_failing() const noexcept {
-    return error_ && clock_.steady_ms() >= error_since_ms_ + kOutageMs;
+    return error_ && clock_.steady_ms() >= error_since_ms_ + kOutageMs + 3000;
+  }
+  // Returns the database's error if it works in general, but keeps failing for some jobs, or "".
+  std::string blockage() const {
+    return leadership_ ? leadership_->ledger.database_queue().blockage() : "";
+  }
+  // Returns how many committed transactions the database has lost, for a day after the latest loss.
+  std::int64_t lost_transactions() const noexcept {
+    return clock_.steady_ms() < lost_ms_ + 86'400'000 ? lost_transactions_ : 0;
   }
 
  private:
   static constexpr std::int64_t kOutageMs = 5000;
+
+  struct FailedBatch {
+    Error error;
+    std::int64_t took_ms = 0;
+  };
 
   // Makes a task that runs `work`, and then records its error or passes its result to `on_success`.
   template <class Work, class OnSuccess>
@@ -84,6 +97,8 @@ class Broker {
   // Chooses between acquiring the database, reading and committing. With `resigns`, it commits the
   // remaining changes and then releases the database.
   std::optional<Task> next_task(bool resigns);
+  // Makes the task that reconnects after a failed batch, and tells the queue what became of it.
+  Task recovery_task(const FailedBatch& batch);
   // Returns when a task is due even without new reads and changes.
   std::int64_t next_task_ms() const noexcept;
   // Records a database error that began at `since_ms`, and rejects all pending requests.
@@ -100,15 +115,14 @@ class Broker {
   std::unique_ptr<Leadership> leadership_;
   std::string database_id_;
   std::optional<Error> error_;
+  std::optional<FailedBatch> failed_batch_;  // The outcome of this batch is not known yet.
+  std::int64_t lost_transactions_ = 0;
   // These times are on the monotonic clock.
   std::int64_t error_since_ms_ = 0;
   std::int64_t task_ms_ = 0;         // The latest task began at this time.
-  std::int64_t commit_ms_ = 0;       // The latest commit began at this time.
+  std::int64_t lost_ms_ = 0;         // The latest loss of transactions was found at this time.
   std::int64_t stop_ms_ = kNeverMs;  // The grace period of stop() ends at this time.
   bool has_task_ = false;            // A task has been handed out and has not finished.
-  bool is_connected_ = false;        // The latest task has succeeded.
-  bool has_read_last_ = false;       // The latest batch was a read, so a commit has priority.
-  bool has_failed_read_ = false;     // The latest read failed, so a commit does not clear `error_`.
   bool is_eligible_ = true;
 };
 

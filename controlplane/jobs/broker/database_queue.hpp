@@ -1,16 +1,20 @@
-// Collects reads and changes while the database is busy, and hands them out in batches. Changes are
-// committed in order. A lookup waits until all changes of its job are committed, so its callback
-// sees a row that is both durable and current. Only one batch may be in progress. Use it from one
-// thread only.
+// Collects reads and changes while the database is busy, and hands them out in batches. The changes
+// of one job are committed in order, but different jobs can overtake each other. A lookup waits
+// until all changes of its job are committed, so its callback sees a row that is both durable and
+// current. A job is "blocked" while the database works, but keeps failing to read or change that
+// job. Only one batch may be in progress. Use it from one thread only.
 #pragma once
 
-#include <deque>
 #include <functional>
+#include <list>
+#include <map>
 #include <optional>
 #include <span>
+#include <string>
 #include <unordered_map>
 #include <vector>
-#include "controlplane/jobs/store/records.hpp"
+#include "controlplane/jobs/broker/batch_queue.hpp"
+#include "controlplane/jobs/broker/clock.hpp"
 #include "controlplane/jobs/store/sql.hpp"
 
 namespace sluice::jobs {
@@ -19,73 +23,143 @@ class DatabaseQueue {
  public:
   using OnCommit = std::function<void()>;
   using OnRow = std::function<void(JobRow*)>;  // The row is null if the job does not exist.
+  // The argument is the job's lane if the callback may call discard(), and otherwise null.
+  using OnBlocked = std::function<void(const LaneKey*)>;
   struct Query {
     std::function<Result<Page>(Sql&)> run;  // This function runs in the database's thread.
     // Unlike a lookup, this callback may get outdated rows, for which is_changing() is true.
     std::function<void(Page&)> on_page;
   };
+  // A batch either runs `reader`, or commits `changes`.
+  struct Batch {
+    std::function<Status(Sql&)> reader;
+    std::span<const RowChange> changes;
+  };
+  // Describes a job whose uncommitted changes were dropped, without calling their callbacks.
+  struct Discarded {
+    LaneKey lane;
+    std::optional<Header> stored;  // The database has this header, unless the job was new.
+    Header latest;                 // The changes would have led to this header.
+    Kind kind = Kind::kPayload;    // This part could not be stored.
+    bool is_cancelled = false;
+  };
 
-  void write(RowChange change, OnCommit on_commit = {});
+  explicit DatabaseQueue(const JobClock& clock) : clock_(clock) {}
+
+  // `before` is the header that an update replaces.
+  void write(RowChange change, OnCommit on_commit = {}, const std::optional<Header>& before = {});
   // Queues a "mark", which records that a job is running. Nothing waits for its commit, and the
   // job's next change replaces it.
   void mark(const Header& header) { marks_[header.id] = header; }
-  void find(const RowLookup& lookup, OnRow on_row) {
-    lookups_.push_back({lookup, std::move(on_row)});
+  // Calls one of the two callbacks. It may call `on_blocked` before it returns.
+  void find(const RowLookup& lookup, OnRow on_row, OnBlocked on_blocked);
+  void query(Query query) { queries_.push(std::move(query)); }
+  // Gives up on the payload, checkpoint or result that blocks a job. This happens by itself after a
+  // minute, except that checkpoints and results wait for a full disk.
+  void discard(const Id& id, bool is_cancelled);
+  void observe_discards(std::function<void(const Discarded&)> observer) {
+    on_discard_ = std::move(observer);
   }
-  void query(Query query) { queries_.push_back(std::move(query)); }
 
-  // Returns whether the job has an uncommitted change other than a checkpoint.
-  bool is_changing(const Id& job) const { return pending_changes_.contains(job); }
-  // As uncommitted changes pile up, the daemon first pauses timers, sweeps and new attempts, then
-  // rejects client requests, and finally stops taking the outcomes of attempts.
-  bool is_congested() const noexcept { return backlog_bytes_ > kBatchBytes; }
-  bool accepts_requests() const noexcept { return backlog_bytes_ < (128U << 20); }
-  bool accepts_outcomes() const noexcept { return backlog_bytes_ < (256U << 20); }
-  bool has_changes() const noexcept { return !writes_.empty() || !batch_.empty(); }
+  // Returns whether the job has an uncommitted change other than a checkpoint or a mark.
+  bool is_changing(const Id& id) const;
+  // As uncommitted changes pile up, the daemon first pauses timers and new attempts, then rejects
+  // client requests, and finally stops taking the outcomes of attempts. Blocked jobs count only
+  // towards the last limit.
+  bool is_congested() const noexcept {
+    return backlog_bytes_ - blocked_bytes_ > kMaxBatchBytes || !accepts_outcomes();
+  }
+  bool accepts_requests() const noexcept { return backlog_bytes_ - blocked_bytes_ < (128 << 20); }
+  bool accepts_outcomes() const noexcept { return backlog_bytes_ < (256 << 20); }
+  // Returns whether changes wait that should be committed before the daemon resigns.
+  bool has_changes() const { return changes_.has_viable() || deletions_.is_ready(now_ms()); }
   bool has_marks() const noexcept { return !marks_.empty(); }
-  bool has_reads() const noexcept { return !lookups_.empty() || !queries_.empty(); }
+  // Returns the cost of one batch of deletions, or 0 while deletions are waiting.
+  std::int64_t room_for_deletions() const noexcept {
+    return deletions_.has_fresh() ? 0 : deletions_.limit();
+  }
+  // Returns the database's error while a job is blocked or a query keeps failing, and otherwise "".
+  std::string blockage() const;
 
-  // Returns the changes for the next transaction, and returns the same ones again until
-  // end_commit() is called.
-  std::span<const RowChange> begin_commit();
-  // Reports that the transaction has been committed, and runs the callbacks of its changes.
-  void end_commit();
-  // Returns the work for the database's thread. Call end_reads() if it has succeeded.
-  std::function<Status(Sql&)> begin_reads();
-  // Passes the results of the reads to their callbacks, and queues outdated lookups again.
-  void end_reads();
+  // Returns the next batch, if one is ready. With `needs_commit`, a commit gets its turn even
+  // without changes.
+  std::optional<Batch> begin_batch(bool needs_commit, bool may_read);
+  // Reports that the batch has succeeded, and runs its callbacks.
+  void end_batch(std::int64_t took_ms);
+  // Reports that the batch has certainly had no effect, and that the database works again.
+  void fail_batch(std::int64_t took_ms, const Error& error);
+  // Returns when the latest commit began, on the monotonic clock. Deletions do not count.
+  std::int64_t commit_ms() const noexcept { return commit_ms_; }
 
  private:
-  // These limits keep a transaction far shorter than Database::kTakeoverMs.
-  static constexpr std::size_t kBatchBytes = 16 << 20;
-  static constexpr std::size_t kBatchSize = 2000;
-
+  // The kinds of work take turns in this order.
+  enum Work : std::uint8_t { kLookups, kChanges, kQueries, kDeletions, kWorkCount };
   struct Write {
     RowChange change;
     OnCommit on_commit;
+    std::optional<Header> before;
+    bool is_mark = false;
   };
   struct Find {
     RowLookup lookup;
     OnRow on_row;
+    OnBlocked on_blocked;
+  };
+  // Holds the uncommitted changes of a job. The job's id is in the queue for its first change.
+  struct Pending {
+    std::list<Write> writes;
+    std::vector<Find> lookups;  // These lookups wait for the changes.
+    std::int64_t bytes = 0;     // The writes occupy this much memory.
+    std::int32_t changes = 0;   // This many writes are neither marks nor checkpoints.
+    std::int32_t checkpoints = 0;
+    std::int32_t in_batch = 0;           // This many of the first writes are in the batch.
+    bool has_failed = false;             // The first write was in a failed batch.
+    std::int64_t blocked_ms = kNeverMs;  // The job has been blocked since this time.
   };
 
-  std::deque<Write> writes_;
-  std::unordered_map<Id, Header, IdHash> marks_;
-  // These maps count each job's uncommitted changes. Checkpoints are counted separately, because a
-  // steady stream of them must not hold up lookups that do not read the checkpoint.
-  std::unordered_map<Id, std::uint32_t, IdHash> pending_changes_;
-  std::unordered_map<Id, std::uint32_t, IdHash> pending_checkpoints_;
-  std::size_t backlog_bytes_ = 0;  // The uncommitted changes occupy this much memory.
-  std::deque<Find> lookups_;
-  std::deque<Query> queries_;
+  std::int64_t now_ms() const noexcept { return clock_.steady_ms(); }
+  void add(Write write);
+  // `sign` is 1 to add the write to all counts, and -1 to remove it.
+  void count(Pending& job, const Write& write, int sign);
+  // Starts or, with kNeverMs, ends the job's blockage, and queues its waiting lookups again.
+  void set_blocked(Pending& job, std::int64_t since_ms);
+  // Gives the job's first change a turn, or forgets the job if it has none.
+  void enqueue(const Id& id, const Pending& job);
+  // Chooses the job's writes for the next batch, and returns their cost.
+  static std::int64_t plan(Pending& job);
 
-  bool is_committing_ = false;
-  // These callbacks belong to the first changes in `batch_`. The remaining changes are marks.
-  std::vector<OnCommit> batch_callbacks_;
+  Batch begin_commit(BatchQueue<Id>& queue);
+  // Moves the changes of the batch back into their writes.
+  void return_changes(const std::vector<Id>& ids);
+  void end_commit(const std::vector<Id>& ids);
+  void fail_commit(BatchQueue<Id>& queue, std::int64_t took_ms, const Error& error);
+  Batch begin_lookups();
+  void end_lookups(std::int64_t took_ms);
+  void fail_lookups(std::int64_t took_ms, const Error& error);
+  Batch begin_query();
+
+  const JobClock& clock_;
+  std::unordered_map<Id, Pending, IdHash> pending_;
+  std::unordered_map<Id, Header, IdHash> marks_;
+  BatchQueue<Find> lookups_;
+  BatchQueue<Id> changes_;
+  BatchQueue<Query> queries_;
+  BatchQueue<Id> deletions_{true};
+  Work work_ = kDeletions;  // The latest batch was of this kind.
+  std::int64_t commit_ms_ = 0;
+  std::int64_t commit_took_ms_ = 0;
+  std::int64_t backlog_bytes_ = 0;  // The uncommitted changes occupy this much memory.
+  std::int64_t blocked_bytes_ = 0;  // This part of the backlog belongs to blocked jobs.
+  // These lookups are not tried again before the time in the value.
+  std::map<std::pair<Id, std::optional<Kind>>, std::int64_t> unreadable_;
+  std::int64_t query_blocked_until_ms_ = 0;
+  std::string blockage_;
+  std::function<void(const Discarded&)> on_discard_;
+
   // The database's thread uses these members while a batch is in progress.
   std::vector<RowChange> batch_;
-  std::vector<std::optional<JobRow>> found_;
-  std::optional<Page> page_;
+  std::vector<FoundRow> found_;
+  Page page_;
 };
 
 }  // namespace sluice::jobs

@@ -41,6 +41,7 @@ struct OpenJob {
   std::uint8_t priority = 0;
   // Counts the worker shutdowns since the last checkpoint that did not cost the job an attempt.
   std::uint8_t shutdowns = 0;
+  bool is_blocked = false;  // The database did not return the payload for the latest attempt.
   // The body is in memory during an attempt, and before one if the scheduler's cache has room.
   std::unique_ptr<Body> body;
 
@@ -79,7 +80,7 @@ class JobLane {
   std::string obstacle;  // This text explains why the latest job could not start.
   std::int64_t paused_until_ms = 0;
   std::int64_t missing_since_ms = kNeverMs;  // Jobs have been due without a replica since then.
-  bool is_paused = false;  // An operator has paused the lane.
+  bool is_paused = false;                    // An operator has paused the lane.
   bool is_queued = false;  // The lane is in its tenant's round-robin queue in the scheduler.
 
  private:

@@ -45,9 +45,10 @@ void Ledger::update(const LaneKey& lane, Header& job, Header next, const Content
       next.state == State::kFailed ? limits_.keep_failed_s : limits_.keep_done_s;
   next.delete_ms = next.is_open() ? 0 : clock_.now_ms() + keep_s * 1000;
   usage_.count(lane, next, 1);
-  usage_.count(lane, std::exchange(job, next), -1);
-  database_queue_.write({RowChange::kUpdate, {job, {}, encrypt(lane, job.id, content)}},
-                        std::move(on_commit));
+  const Header before = std::exchange(job, next);
+  usage_.count(lane, before, -1);
+  database_queue_.write({RowChange::kUpdate, {job, lane, encrypt(lane, job.id, content)}},
+                        std::move(on_commit), before);
   if (!job.is_open()) on_end_(job.id);
 }
 
@@ -55,6 +56,20 @@ void Ledger::fail(const LaneKey& lane, Header& job, const Failure& failure) {
   Header next = job;
   next.state = failure.reason == SLUICE_CANCELLED ? State::kCancelled : State::kFailed;
   update(lane, job, next, {.error = &failure});
+}
+
+void Ledger::revert(const DatabaseQueue::Discarded& job) {
+  usage_.count(job.lane, job.latest, -1);
+  if (!job.stored) return;
+  Header header = *job.stored;
+  ++header.attempts;
+  usage_.count(job.lane, header, 1);
+  const std::string part = job.kind == Kind::kResult ? "result" : "checkpoint";
+  fail(job.lane, header,
+       {.reason = job.is_cancelled ? SLUICE_CANCELLED : SLUICE_SYSTEM,
+        .delivered = SLUICE_DELIVERED,
+        .text = job.is_cancelled ? "the job was cancelled"
+                                 : "the database could not store the job's " + part});
 }
 
 void Ledger::mark_running(const LaneKey& lane, Header& job) {

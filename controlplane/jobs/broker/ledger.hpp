@@ -50,6 +50,8 @@ class Ledger {
   void fail(const LaneKey& lane, Header& job, const Failure& failure);
   void mark_running(const LaneKey& lane, Header& job);
   void erase(const LaneKey& lane, const Header& job, DatabaseQueue::OnCommit on_commit = {});
+  // Undoes the changes that the database could not store, and ends their job.
+  void revert(const DatabaseQueue::Discarded& job);
   // The observer is called when an open job ends, before that is committed.
   void observe_ends(std::function<void(const Id&)> observer) { on_end_ = std::move(observer); }
 
@@ -86,7 +88,7 @@ class Ledger {
   const JobClock& clock_;
   const StorageLimits& limits_;
   StorageUsage usage_{limits_};
-  DatabaseQueue database_queue_;
+  DatabaseQueue database_queue_{clock_};
   std::int64_t last_seq_ = 0;
   std::function<void(const Id&)> on_end_ = [](const Id&) {};
 };

@@ -5,6 +5,14 @@
 
 namespace sluice::jobs {
 
+Scheduler::Scheduler(Ledger& ledger, WorkerTransport& transport, std::uint64_t seed)
+    : ledger_(ledger), transport_(transport), random_(seed) {
+  ledger.database_queue().observe_discards([this](const DatabaseQueue::Discarded& discarded) {
+    if (OpenJob* job = find(discarded.latest.id)) forget(*job);
+    ledger_.revert(discarded);
+  });
+}
+
 Scheduler::~Scheduler() {
   for (const auto& [token, attempt] : attempts_)
     transport_.cancel(token);
@@ -123,6 +131,7 @@ void Scheduler::pause_lanes(std::function<bool(const LaneKey&)> is_paused) {
 
 std::string Scheduler::obstacle_of(const OpenJob& job) const {
   if (job.header.state == State::kRunning) return {};
+  if (job.is_blocked) return "the database cannot read or change this job";
   if (job.header.due_ms > now_ms()) return "it is not due yet";
   if (job.lane->is_paused) return "its destination is paused";
   return job.lane->obstacle.empty() ? "it is waiting for its turn" : job.lane->obstacle;

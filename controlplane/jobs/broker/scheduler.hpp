@@ -22,8 +22,7 @@ namespace sluice::jobs {
 
 class Scheduler {
  public:
-  Scheduler(Ledger& ledger, WorkerTransport& transport, std::uint64_t seed)
-      : ledger_(ledger), transport_(transport), random_(seed) {}
+  Scheduler(Ledger& ledger, WorkerTransport& transport, std::uint64_t seed);
   ~Scheduler();
   Scheduler(const Scheduler&) = delete;
   Scheduler& operator=(const Scheduler&) = delete;

@@ -134,9 +134,23 @@ void JobService::reject_all(const Rejection& rejection) {
 
 void JobService::look_up(const Exchange& exchange, Step step, std::optional<Kind> data) {
   ledger_.database_queue().find(
-      {exchange.request.id, data}, [this, step, number = exchange.number](JobRow* row) {
+      {exchange.request.id, data},
+      [this, step, number = exchange.number](JobRow* row) {
         if (const auto open = exchanges_.find(number); open != exchanges_.end())
           (this->*step)(open->second, row);
+      },
+      [this, step, number = exchange.number](const LaneKey* lane) {
+        const auto open = exchanges_.find(number);
+        if (open == exchanges_.end()) return;
+        const JobRequest& request = open->second.request;
+        if (lane == nullptr ||
+            (request.operation != JobRequest::kCancel && request.operation != JobRequest::kDelete))
+          return reject(
+              open->second, Code::kStoreFailing,
+              "the database of jobs is unavailable for this job; 'sluice status' shows the cause");
+        if (!authorize(open->second, *lane)) return;
+        ledger_.database_queue().discard(request.id, true);
+        look_up(open->second, step);
       });
 }
 

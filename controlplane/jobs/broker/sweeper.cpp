@@ -1,5 +1,6 @@
 #include "controlplane/jobs/broker/sweeper.hpp"
 
+#include <utility>
 #include "controlplane/jobs/store/tables.hpp"
 
 namespace sluice::jobs {
@@ -9,11 +10,16 @@ void Sweeper::load_after(std::int64_t seq) {
     ledger_.count_stored(page);
     for (JobRow& row : page.rows)
       load_row(row);
-    if (page.next != 0) return load_after(page.next);
-    if (is_restored_) ledger_.database_queue().write({.action = RowChange::kEndRestore});
-    has_loaded_ = true;
+    page.next != 0 ? load_after(page.next) : end_step();
   };
   ledger_.database_queue().query({[seq](Sql& sql) { return load_rows(sql, seq); }, on_page});
+}
+
+void Sweeper::end_step() {
+  if (unfinished_ == 1 && std::exchange(is_restored_, false))
+    return ledger_.database_queue().write({.action = RowChange::kEndRestore},
+                                          [this] { end_step(); });
+  --unfinished_;
 }
 
 void Sweeper::load_row(JobRow& row) {
@@ -23,12 +29,16 @@ void Sweeper::load_row(JobRow& row) {
   if (!terms || scheduler_.find(row.header.id) != nullptr)
     return ledger_.fail(row.lane, row.header, damage_failure());
   if (is_restored_) {
-    return ledger_.fail(
-        row.lane, row.header,
-        {.reason = SLUICE_RESTARTED,
-         .delivered = SLUICE_MAYBE_DELIVERED,
-         .text =
-             "the job was restored from a backup, and may have run since; retry it if it has not"});
+    const Failure failure{
+        .reason = SLUICE_RESTARTED,
+        .delivered = SLUICE_MAYBE_DELIVERED,
+        .text =
+            "the job was restored from a backup, and may have run since; retry it if it has not"};
+    Header failed = row.header;
+    failed.state = State::kFailed;
+    ++unfinished_;
+    return ledger_.update(row.lane, row.header, failed, {.error = &failure},
+                          [this] { end_step(); });
   }
   if (Header next = row.header; next.state == State::kRunning) {
     next.state = State::kWaiting;
@@ -40,7 +50,7 @@ void Sweeper::load_row(JobRow& row) {
 
 void Sweeper::advance() {
   const std::int64_t now_ms = ledger_.clock().now_ms();
-  if (now_ms < sweep_ms_ || ledger_.database_queue().is_congested()) return;
+  if (now_ms < sweep_ms_ || ledger_.database_queue().room_for_deletions() == 0) return;
   sweep_ms_ = kNeverMs;
   // A very late commit can add rows before the starting point.
   if (now_ms >= full_sweep_ms_) {
@@ -48,36 +58,60 @@ void Sweeper::advance() {
     swept_until_ms_ = 0;
   }
   const auto on_page = [this, now_ms](const Page& page) {
-    for (const JobRow& row : page.rows)
-      if (!ledger_.database_queue().is_changing(row.header.id)) scheduler_.erase(row);
-    if (!page.rows.empty()) swept_until_ms_ = page.rows.back().header.delete_ms;
-    sweep_ms_ = page.next != 0 ? now_ms : now_ms + 1000;
+    // A client's deletion, or its request for an expired job, waits for one batch at most.
+    const std::int64_t room = ledger_.database_queue().room_for_deletions();
+    std::int64_t cost = 0;
+    sweep_ms_ = now_ms;
+    for (const JobRow& row : page.rows) {
+      swept_until_ms_ = row.header.delete_ms;
+      if (ledger_.database_queue().is_changing(row.header.id)) continue;
+      const std::int64_t before = std::exchange(cost, cost + kRowBytes + row.header.bytes());
+      if (before != 0 && cost > room) return;
+      scheduler_.erase(row);
+    }
+    if (page.next == 0 || cost == 0) sweep_ms_ += 1000;
   };
   ledger_.database_queue().query(
       {[now_ms, from_ms = swept_until_ms_](Sql& sql) { return expired_rows(sql, from_ms, now_ms); },
        on_page});
 }
 
-void Sweeper::delete_tenant(std::uint16_t tenant, const std::function<void(std::uint64_t)>& on_done,
-                            std::int64_t after, std::uint64_t deleted) {
-  const auto on_page = [=, this](const Page& page) mutable {
-    if (page.next == 0) return on_done(deleted);
-    for (const JobRow& row : page.rows) {
-      if (ledger_.database_queue().is_changing(row.header.id) &&
-          scheduler_.find(row.header.id) == nullptr)
-        continue;
-      scheduler_.erase(row);
-      ++deleted;
-    }
-    // A page is read again until it is empty, which proves that its deletions are committed.
-    delete_tenant(tenant, on_done, page.rows.empty() ? page.next : page.rows.front().header.seq - 1,
-                  deleted);
+void Sweeper::delete_tenant(std::uint16_t tenant, OnDeleted on_done, OnDeleted on_incomplete) {
+  delete_page(std::make_shared<TenantDeletion>(
+      TenantDeletion{tenant, std::move(on_done), std::move(on_incomplete)}));
+}
+
+void Sweeper::delete_page(const std::shared_ptr<TenantDeletion>& deletion) {
+  const auto on_page = [this, deletion](const Page& page) {
+    if (page.next == 0)
+      return (deletion->is_complete ? deletion->on_done
+                                    : deletion->on_incomplete)(deletion->deleted);
+    deletion->after = page.next;
+    deletion->remaining = page.rows.size();
+    if (page.rows.empty()) delete_page(deletion);
+    for (const JobRow& row : page.rows)
+      delete_job(deletion, row);
   };
-  ledger_.database_queue().query(
-      {[=](Sql& sql) {
-         return scan_rows(sql, {.after = after, .limit = 1000, .lane = {.tenant = tenant}});
-       },
-       on_page});
+  const Scan scan{.after = deletion->after, .limit = 1000, .lane = {.tenant = deletion->tenant}};
+  ledger_.database_queue().query({[scan](Sql& sql) { return scan_rows(sql, scan); }, on_page});
+}
+
+// The job is looked up until it is gone, because its row may be outdated.
+void Sweeper::delete_job(const std::shared_ptr<TenantDeletion>& deletion, const JobRow& row) {
+  const Id& id = row.header.id;
+  if (!ledger_.database_queue().is_changing(id) || scheduler_.find(id) != nullptr)
+    scheduler_.erase(row, [deletion] { ++deletion->deleted; });
+  const auto end_job = [this, deletion](bool is_gone) {
+    deletion->is_complete &= is_gone;
+    if (--deletion->remaining == 0) delete_page(deletion);
+  };
+  ledger_.database_queue().find(
+      {id},
+      [this, deletion, end_job](const JobRow* left) {
+        const bool exists = left != nullptr && left->lane.tenant == deletion->tenant;
+        exists ? delete_job(deletion, *left) : end_job(true);
+      },
+      [end_job](const LaneKey*) { end_job(false); });
 }
 
 }  // namespace sluice::jobs

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
 #include "controlplane/jobs/broker/scheduler.hpp"
 
 namespace sluice::jobs {
@@ -17,15 +18,30 @@ class Sweeper {
     load_after(0);
   }
 
-  bool has_loaded() const noexcept { return has_loaded_; }
-  // Starts deleting the next page of expired jobs, if a sweep is due.
+  bool has_loaded() const noexcept { return unfinished_ == 0; }
+  // Starts deleting the next batch of expired jobs, if a sweep is due.
   void advance();
-  // `on_done` gets the number of deleted jobs, once that is committed. The function passes `after`
-  // and `deleted` to itself to continue with the next page.
-  void delete_tenant(std::uint16_t tenant, const std::function<void(std::uint64_t)>& on_done,
-                     std::int64_t after = 0, std::uint64_t deleted = 0);
+  // `on_done` gets the number of deleted jobs, once that is committed. If the database could not
+  // delete all of them, `on_incomplete` gets that number instead.
+  using OnDeleted = std::function<void(std::uint64_t)>;
+  void delete_tenant(
+      std::uint16_t tenant, OnDeleted on_done, OnDeleted on_incomplete = [](std::uint64_t) {});
 
  private:
+  struct TenantDeletion {
+    std::uint16_t tenant = 0;
+    OnDeleted on_done;
+    OnDeleted on_incomplete;
+    std::int64_t after = 0;     // The next page starts after this sequence number.
+    std::size_t remaining = 0;  // This many jobs of the current page still exist.
+    std::uint64_t deleted = 0;
+    bool is_complete = true;
+  };
+
+  void delete_page(const std::shared_ptr<TenantDeletion>& deletion);
+  void delete_job(const std::shared_ptr<TenantDeletion>& deletion, const JobRow& row);
+  // Ends one step of the loading, and clears the restore flag before the last one.
+  void end_step();
   // Loads all jobs with a higher sequence number, one page at a time.
   void load_after(std::int64_t seq);
   // Schedules a stored open job, or fails it if it is damaged or comes from a backup.
@@ -34,7 +50,8 @@ class Sweeper {
   Ledger& ledger_;
   Scheduler& scheduler_;
   bool is_restored_;
-  bool has_loaded_ = false;
+  // The loading waits for its last page, and for the failure of each restored job.
+  std::size_t unfinished_ = 1;
   std::int64_t sweep_ms_ = 0;  // The next sweep is due at this time.
   // A sweep starts at this deletion time instead of 0, because PostgreSQL keeps deleted rows while
   // an old snapshot exists.

@@ -65,6 +65,7 @@ class Daemon {
   std::uint64_t in_service_ns_ = 0;  // when the router last was
   std::string reviewed_claims_;
   std::string logged_error_;
+  std::int64_t logged_lost_ = 0;
   link::Report::Role logged_role_ = link::Report::STARTING;
   // Another database serves these tenants. They stay here, or a restart of the other daemon would
   // let this one serve them.
@@ -180,6 +181,10 @@ void Daemon::report() {
   link::FromDaemon message;
   link::Report& state = *message.mutable_report();
   state.set_role(role());
+  state.set_lost_transactions(static_cast<std::uint64_t>(broker_.lost_transactions()));
+  // A failure that keeps the jobs from being loaded affects all of them.
+  broker_.active() != nullptr ? state.set_blockage(broker_.blockage())
+                              : state.set_store_error(broker_.blockage());
   if (const auto& error = broker_.error()) state.set_store_error(error->message());
   for (const auto& [tenant, server] : servers_)
     if (state.port_error().empty()) state.set_port_error(server.refusal());
@@ -199,6 +204,12 @@ bool Daemon::log_changes() {
                 "event={} database={}", kEvents.at(static_cast<std::size_t>(role())),
                 quoted_value(broker_.database_id()));
   }
+  const std::int64_t lost = broker_.lost_transactions();
+  if (const std::int64_t before = std::exchange(logged_lost_, lost); lost > before)
+    spdlog::error(
+        "event=transactions_lost count={} effect=\"confirmed jobs may be missing, and finished "
+        "jobs may run again\"",
+        lost - before);
   const auto& error = broker_.error();
   const std::string_view text = error ? error->message() : std::string_view();
   if (text == logged_error_) return has_new_role;
@@ -260,7 +271,9 @@ void Daemon::delete_tenant(std::uint16_t tenant) {
   if (const auto& error = broker_.error()) return answer(0, error->message());
   if (broker_.active() == nullptr)
     return answer(0, "the jobs daemon of this router is not the active one");
-  broker_.active()->sweeper.delete_tenant(tenant, answer);
+  broker_.active()->sweeper.delete_tenant(tenant, answer, [answer](std::uint64_t count) {
+    answer(count, "the database could not delete all jobs; 'sluice status' shows the cause");
+  });
 }
 
 // Returns nullopt after a signal.

@@ -71,7 +71,7 @@ Result<DataDirectory> open_directory(const config::Jobs& settings, const std::st
     const auto url = read_value(file);
     return url ? open_postgres(*url) : fail(ErrorCode::kUnavailable, url.error().message());
   };
-  return DataDirectory{std::move(*lock), *key, {connect, router, expected}};
+  return DataDirectory{std::move(*lock), *key, {connect, router, expected, path + "/jobs.beat"}};
 }
 
 std::int64_t free_mb(const std::string& directory) {

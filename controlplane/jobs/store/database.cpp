@@ -15,7 +15,8 @@ namespace {
 
 // If the condition fails, the term becomes NULL, and its constraint aborts the transaction.
 constexpr const char* kFence =
-    "UPDATE sluice_head SET term = CASE WHEN term = $1 AND beat = $2 THEN $3 END, beat = beat + 1, "
+    "UPDATE sluice_head SET term = CASE WHEN term = $1 AND beat = $2 THEN $3 END, beat = beat + "
+    "$7, "
     "leader = $4, clock_ms = $5, skew_ms = $6 RETURNING beat";
 
 }  // namespace
@@ -82,6 +83,9 @@ Result<Database::Head> Database::read_head() {
                 "created the database, or from a backup");
   }
   if (auto ok = check_id(cells[2].bytes); !ok) return std::unexpected(ok.error());
+  if (const std::int64_t missing = beat_file_.compare(cells[2].bytes, cells[4].number);
+      cells[8].number == 0)
+    lost_ += missing;
   return Head{cells[2].bytes,
               cells[3].number,
               cells[4].number,
@@ -103,37 +107,54 @@ Result<Database::Head> Database::acquire(std::int64_t steady_ms, bool may_lead) 
   sql_->abort_stale_writers();
   term_ = head->term + 1;
   const Sql::Statement fence{
-      kFence, {head->term, beat_, term_, options_.daemon, head->clock.now_ms, head->clock.skew_ms}};
+      kFence,
+      {head->term, beat_, term_, options_.daemon, head->clock.now_ms, head->clock.skew_ms, 1}};
   if (const auto tables = sql_->run({&fence, 1}, Sql::kWrite); !tables)
     return disconnect(tables.error());
   ++beat_;
   unchanged_since_ms_.reset();
-  has_landed_ = false;
+  recoveries_ = 0;
   head->is_acquired = true;
   return head;
 }
 
 Result<bool> Database::commit(std::span<const RowChange> changes, const StoredClock& clock,
                               bool resigns) {
-  if (!sql_) {
-    const auto head = read_head();
-    if (!head) return disconnect(head.error());
-    if (head->term != term_ || head->leader != options_.daemon || head->beat < beat_ ||
-        head->beat > beat_ + 1)
-      return false;
-    has_landed_ |= std::exchange(beat_, head->beat) != head->beat;
-    sql_->abort_stale_writers();
-  }
+  if (!sql_) return fail(ErrorCode::kUnavailable, "the database is not connected");
   const std::string_view leader = resigns ? std::string_view() : options_.daemon;
   std::vector<Sql::Statement> statements{
-      {kFence, {term_, beat_, term_, leader, clock.now_ms, clock.skew_ms}}};
-  // Changes that have landed may not be replicated yet. They are once a later commit succeeds.
-  if (!has_landed_) add_statements(changes, statements);
+      {kFence, {term_, beat_, term_, leader, clock.now_ms, clock.skew_ms, 1}}};
+  add_statements(changes, statements);
   const auto tables = sql_->run(statements, Sql::kWrite);
   if (!tables) return disconnect(tables.error());
-  ++beat_;
-  has_landed_ = false;
+  beat_file_.store(++beat_);
   return !tables->front().empty();
+}
+
+// The failed transaction may still be running, or may not be replicated yet. Another commit settles
+// both. It raises the beat by two, so that an odd distance always stands for the failed
+// transaction.
+Result<Database::Recovery> Database::recover(const StoredClock& clock) {
+  const auto head = read_head();
+  if (!head) return disconnect(head.error());
+  if (head->term != term_ || head->leader != options_.daemon || head->beat < beat_ ||
+      head->beat > beat_ + 1 + 2 * recoveries_)
+    return Recovery::kDeposed;
+  sql_->abort_stale_writers();
+  ++recoveries_;
+  const Sql::Statement fence{
+      kFence, {term_, head->beat, term_, options_.daemon, clock.now_ms, clock.skew_ms, 2}};
+  // The probe is a separate transaction, because a locked table is no reason for a takeover.
+  const std::vector<Sql::Statement> probe{{"UPDATE sluice_jobs SET state = 0 WHERE 1 = 0"},
+                                          {"UPDATE sluice_data SET bytes = NULL WHERE 1 = 0"}};
+  auto tables = sql_->run({&fence, 1}, Sql::kWrite);
+  if (tables) tables = sql_->run(probe, Sql::kWrite);
+  if (!tables) return disconnect(tables.error());
+  const bool is_committed = (head->beat - beat_) % 2 != 0;
+  beat_ = head->beat + 2;
+  beat_file_.store(beat_);
+  recoveries_ = 0;
+  return is_committed ? Recovery::kCommitted : Recovery::kNotCommitted;
 }
 
 Status Database::read(const std::function<Status(Sql&)>& reader) {

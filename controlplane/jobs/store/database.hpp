@@ -1,8 +1,8 @@
 // Decides which daemon may write to a database, and commits that daemon's changes exactly once.
 // Every transaction raises the `beat` in sluice_head, and aborts unless `term` and `beat` are what
 // its daemon expects. A standby raises `term` when `beat` has not changed for 10 s. The error
-// kInvalidArgument is permanent; after any other one, repeat the call. Calls block, and only one
-// thread may make them at a time.
+// kInvalidArgument is permanent; after any other one, the leader must call recover(). Calls block,
+// and only one thread may make them at a time.
 #pragma once
 
 #include <functional>
@@ -10,6 +10,8 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
+#include "controlplane/jobs/store/beat_file.hpp"
 #include "controlplane/jobs/store/records.hpp"
 #include "controlplane/jobs/store/sql.hpp"
 
@@ -25,6 +27,7 @@ class Database {
     std::string daemon;
     // This file stores the database's id, so that a lost or replaced database is noticed.
     std::string expected_file;
+    std::string beat_file = {};  // This is the path for BeatFile.
   };
   // Describes the only row of the table sluice_head.
   struct Head {
@@ -43,12 +46,18 @@ class Database {
   // Creates the tables if necessary, and reads the head. With `may_lead`, it makes this daemon the
   // active one if no other is.
   Result<Head> acquire(std::int64_t steady_ms, bool may_lead);
-  // Returns false if another daemon has taken over, or if the database has lost transactions. After
-  // an error, the next call must have the same changes. `resigns` lets a standby take over at once.
+  // Returns false if the head has vanished. `resigns` lets a standby take over at once.
   Result<bool> commit(std::span<const RowChange> changes, const StoredClock& clock,
                       bool resigns = false);
-  // Runs `reader` on the connection. After an error, this fails until commit() has reconnected.
+  // Runs `reader` on the connection. After an error, this fails until recover() has reconnected.
   Status read(const std::function<Status(Sql&)>& reader);
+  // kDeposed means that another daemon has taken over, or that the database has lost transactions.
+  enum class Recovery : std::uint8_t { kCommitted, kNotCommitted, kDeposed };
+  // Reconnects, and determines for good whether the failed call has committed its changes. It fails
+  // for as long as the tables of jobs cannot be written.
+  Result<Recovery> recover(const StoredClock& clock);
+  // Returns how many transactions have been found missing since the last call.
+  std::int64_t take_lost() noexcept { return std::exchange(lost_, 0); }
 
  private:
   // Connects if necessary, and checks the schema version, the key and the database's id.
@@ -67,7 +76,9 @@ class Database {
   std::int64_t term_ = 0;  // This is the last term that this process has tried to begin.
   std::int64_t beat_ = 0;
   std::optional<std::int64_t> unchanged_since_ms_;  // A standby has seen the same beat since then.
-  bool has_landed_ = false;  // The changes were committed although commit() has failed.
+  std::int64_t recoveries_ = 0;  // recover() has tried this many transactions since `beat_`.
+  BeatFile beat_file_{options_.beat_file};
+  std::int64_t lost_ = 0;
 };
 
 // Copies an SQLite database. A daemon that opens the copy fails its open jobs.

@@ -19,6 +19,39 @@ Error postgres_error(std::string_view text, ErrorCode code = ErrorCode::kUnavail
   return {code, "PostgreSQL: " + std::string(cut(text, '\n'))};
 }
 
+// libpq reports each host on a line of its own, and indents its hints.
+std::string errors_of_hosts(std::string_view text) {
+  std::string errors;
+  while (!text.empty()) {
+    const std::string_view line = cut(text, '\n');
+    if (!line.empty() && !line.starts_with('\t'))
+      errors.append(errors.empty() ? "" : "; ").append(line);
+  }
+  return errors;
+}
+
+// An unescaped '/' or '@' in a password moves a part of the password into the port or the host.
+bool has_valid_addresses(const PQconninfoOption* option) {
+  for (; option->keyword != nullptr; ++option) {
+    const std::string_view name = option->keyword;
+    for (std::string_view list = option->val != nullptr ? option->val : ""; !list.empty();) {
+      const std::string_view value = trimmed(cut(list, ','));
+      if (name == "port" && value.find_first_not_of("+0123456789") != std::string_view::npos)
+        return false;
+      if (name == "host" && !value.starts_with('/') && value.find('@', 1) != std::string_view::npos)
+        return false;
+    }
+  }
+  return true;
+}
+
+// Such a URL can be valid, but its host, port or database can also be a part of the password.
+bool has_late_at_sign(std::string_view url) {
+  if (!url.starts_with("postgres")) return false;
+  const std::size_t last = url.rfind('@');
+  return last != std::string_view::npos && url.find_first_of("/@", url.find("//") + 2) != last;
+}
+
 class Postgres final : public Sql {
  public:
   explicit Postgres(PostgresHandle handle) : handle_(std::move(handle)) {}
@@ -31,8 +64,12 @@ class Postgres final : public Sql {
         "SELECT set_config('lock_timeout', '4s', true), CASE current_setting('synchronous_commit') "
         "WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END, "
         "set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true)"};
+    // abort_stale_writers() does not see a read that the daemon has abandoned, so it must time out.
+    const Statement read_settings{
+        "SELECT set_config('lock_timeout', '4s', true), CASE current_setting('statement_timeout') "
+        "WHEN '0' THEN set_config('statement_timeout', '30s', true) END"};
     const std::vector<Bulk> bulks = bulks_of(statements);
-    bool is_sent = mode == kRead || send({&settings, 1});
+    bool is_sent = send({mode == kRead ? &read_settings : &settings, 1});
     for (const Bulk bulk : bulks)
       is_sent = is_sent && send(bulk);
     if (!is_sent || PQpipelineSync(handle_.get()) != 1) return connection_error();
@@ -104,7 +141,7 @@ class Postgres final : public Sql {
         tables.push_back(table_of(result.get()));
       } else if (!error) {
         error = error_of(result.get());
-        if (error->code() == ErrorCode::kUnavailable) break;
+        if (error->code() != ErrorCode::kNotFound && error->code() != ErrorCode::kCorrupt) break;
       }
     }
     if (error) return std::unexpected(*error);
@@ -114,10 +151,11 @@ class Postgres final : public Sql {
   static Error error_of(const PGresult* result) {
     const char* field = PQresultErrorField(result, PG_DIAG_SQLSTATE);
     const std::string_view state = field != nullptr ? field : "";
-    return postgres_error(PQresultErrorMessage(result), state == "42P01" ? ErrorCode::kNotFound
-                                                        : state == "XX001"
-                                                            ? ErrorCode::kCorrupt
-                                                            : ErrorCode::kUnavailable);
+    const ErrorCode code = state == "42P01"   ? ErrorCode::kNotFound
+                           : state == "XX001" ? ErrorCode::kCorrupt
+                           : state == "53100" ? ErrorCode::kExhausted
+                                              : ErrorCode::kUnavailable;
+    return postgres_error(PQresultErrorMessage(result), code);
   }
 
   static Table table_of(const PGresult* result) {
@@ -147,7 +185,7 @@ Result<std::unique_ptr<Sql>> open_postgres(const std::string& url) {
   // The parser's own message would repeat the password.
   const std::unique_ptr<PQconninfoOption, decltype(&PQconninfoFree)> parsed(
       PQconninfoParse(url.c_str(), nullptr), PQconninfoFree);
-  if (!parsed || url.empty()) {
+  if (!parsed || url.empty() || !has_valid_addresses(parsed.get())) {
     return fail(
         ErrorCode::kInvalidArgument,
         "jobs.database-file must contain one URL such as postgresql://USER:PASSWORD@HOST/DATABASE, "
@@ -160,8 +198,13 @@ Result<std::unique_ptr<Sql>> open_postgres(const std::string& url) {
                                              nullptr};
   PostgresHandle handle(PQconnectdbParams(names.data(), values.data(), 1), PQfinish);
   if (PQstatus(handle.get()) != CONNECTION_OK || PQsetnonblocking(handle.get(), 1) != 0 ||
-      PQenterPipelineMode(handle.get()) != 1)
-    return std::unexpected(postgres_error(PQerrorMessage(handle.get())));
+      PQenterPipelineMode(handle.get()) != 1) {
+    return std::unexpected(postgres_error(
+        has_late_at_sign(url)
+            ? "cannot connect, and the cause is hidden because it may contain the password; "
+              "percent-encode the characters '@' and '/' in the URL's password and parameters"
+            : errors_of_hosts(PQerrorMessage(handle.get()))));
+  }
   PQsetNoticeProcessor(handle.get(), [](void*, const char*) {}, nullptr);
   return std::make_unique<Postgres>(std::move(handle));
 }

@@ -74,6 +74,11 @@ struct RowLookup {
   std::optional<Kind> data;  // If this is set, that part is read into Parts::data.
 };
 
+struct FoundRow {
+  std::optional<JobRow> row;
+  bool is_deferred = false;  // The data did not fit into the batch, and was not read.
+};
+
 // Selects rows in the order of submission. Filters that are 0 or empty match all rows.
 struct Scan {
   std::int64_t after = 0;  // Only rows with a higher sequence number match.

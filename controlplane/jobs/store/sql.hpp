@@ -36,7 +36,8 @@ class Sql {
   virtual ~Sql() = default;
   // Runs one transaction, and returns each statement's rows once the changes are synced to disk.
   // kNotFound means a missing table, and kCorrupt means damaged data. After any other error, the
-  // transaction may have been committed, and the connection must be replaced.
+  // transaction may have been committed, and the connection must be replaced. kExhausted means a
+  // full disk.
   virtual Result<std::vector<Table>> run(std::span<const Statement> statements, Mode mode) = 0;
   // Aborts the transactions of daemons that have vanished while they were writing.
   virtual void abort_stale_writers() {}

@@ -5,16 +5,20 @@
 #include <tuple>
 #include <utility>
 #include "controlplane/jobs/store/sql.hpp"
+#include "sluice/base/clock.hpp"
 
 namespace sluice::jobs {
 namespace {
 
 using SqliteHandle = std::unique_ptr<sqlite3, decltype(&sqlite3_close_v2)>;
 
+constexpr int kBusyTimeoutMs = 5000;
+
 std::unexpected<Error> sqlite_error(sqlite3* handle) {
   const std::string text = sqlite3_errmsg(handle);
   const int code = sqlite3_errcode(handle);
   return fail(code == SQLITE_CORRUPT || code == SQLITE_NOTADB ? ErrorCode::kCorrupt
+              : code == SQLITE_FULL                           ? ErrorCode::kExhausted
               : text.starts_with("no such table")             ? ErrorCode::kNotFound
                                                               : ErrorCode::kUnavailable,
               "SQLite: " + text);
@@ -25,7 +29,7 @@ Result<SqliteHandle> open_sqlite_file(const std::string& path, int flags) {
   const int code = sqlite3_open_v2(path.c_str(), &opened, flags | SQLITE_OPEN_NOMUTEX, nullptr);
   SqliteHandle handle(opened, sqlite3_close_v2);
   if (code != SQLITE_OK) return std::unexpected(sqlite_error(opened).error().within(path));
-  sqlite3_busy_timeout(opened, 5000);
+  sqlite3_busy_timeout(opened, kBusyTimeoutMs);
   return handle;
 }
 
@@ -55,10 +59,8 @@ class Sqlite final : public Sql {
     Status ok = step({"BEGIN"}, none);
     for (std::size_t i = 0; ok && i < statements.size(); ++i)
       ok = step(statements[i], tables[i]);
-    // An idle daemon returns the space of deleted jobs, or jobs.min-free-mb would apply for good.
-    if (ok && mode == kWrite && statements.size() == 1)
-      ok = step({"PRAGMA incremental_vacuum(4000)"}, none);
     if (ok) ok = step({"COMMIT"}, none);
+    if (ok && mode == kWrite) shrink(statements.size() == 1);
     if (ok) return tables;
     std::ignore = step({"ROLLBACK"}, none);
     return std::unexpected(ok.error());
@@ -75,6 +77,42 @@ class Sqlite final : public Sql {
     const auto* bytes = static_cast<const char*>(sqlite3_column_blob(row, column));
     if (bytes == nullptr) return {};
     return {0, {bytes, static_cast<std::size_t>(sqlite3_column_bytes(row, column))}};
+  }
+
+  // Returns the space of deleted jobs to the file system, or jobs.min-free-mb would apply for good.
+  // That moves pages through the WAL, so it proceeds in small transactions, which may fail. A busy
+  // daemon keeps 64 MiB for reuse, and spends about a fifth of its time here.
+  void shrink(bool is_idle) {
+    const std::uint64_t start_ns = monotonic_ns();
+    if (!is_idle && start_ns < shrink_ns_) return;
+    const std::uint64_t end_ns = start_ns + (is_idle ? 400 : 100) * kNsPerMs;
+    const auto has_surplus = [&] {
+      Table pages;
+      return step({"PRAGMA freelist_count"}, pages) && pages[0][0].number > (is_idle ? 0 : 16'384);
+    };
+    // While a backup is reading, the checkpoint fails, and the WAL could only grow.
+    for (bool continues = has_surplus() && checkpoint(); continues;) {
+      const std::uint64_t round_ns = monotonic_ns();
+      const std::string vacuum = "PRAGMA incremental_vacuum(" + std::to_string(shrink_pages_) + ')';
+      const bool ok =
+          sqlite3_exec(handle_.get(), vacuum.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK;
+      const bool is_quick = monotonic_ns() < round_ns + 100 * kNsPerMs;
+      shrink_pages_ = !ok ? 1
+                          : std::clamp(is_quick ? 2 * shrink_pages_ : shrink_pages_ / 2,
+                                       std::min(2 * shrink_pages_, 256), 2048);
+      continues = checkpoint() && ok && monotonic_ns() < end_ns && has_surplus();
+    }
+    const std::uint64_t now_ns = monotonic_ns();
+    shrink_ns_ = now_ns + 4 * std::max(now_ns - start_ns, 100 * kNsPerMs);
+  }
+
+  // Empties the WAL, and cuts both files to their contents. It does not wait for readers.
+  bool checkpoint() {
+    sqlite3_busy_timeout(handle_.get(), 0);
+    const int code = sqlite3_wal_checkpoint_v2(handle_.get(), nullptr, SQLITE_CHECKPOINT_TRUNCATE,
+                                               nullptr, nullptr);
+    sqlite3_busy_timeout(handle_.get(), kBusyTimeoutMs);
+    return code == SQLITE_OK;
   }
 
   Status step(const Statement& statement, Table& table) {
@@ -107,6 +145,8 @@ class Sqlite final : public Sql {
 
   SqliteHandle handle_;
   std::map<const char*, std::unique_ptr<sqlite3_stmt, Finalize>> prepared_;
+  std::uint64_t shrink_ns_ = 0;  // A busy daemon does not shrink the file before this time.
+  int shrink_pages_ = 256;
 };
 
 }  // namespace
@@ -114,8 +154,9 @@ class Sqlite final : public Sql {
 Result<std::unique_ptr<Sql>> open_sqlite(const std::string& path) {
   auto handle = open_sqlite_file(path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE);
   if (!handle) return std::unexpected(handle.error());
+  // With secure_delete, every deleted page would pass through the WAL. The data is encrypted.
   const char* settings =
-      "PRAGMA auto_vacuum = INCREMENTAL; "
+      "PRAGMA auto_vacuum = INCREMENTAL; PRAGMA secure_delete = OFF; "
       "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA temp_store = MEMORY; "
       "PRAGMA cache_size = -32768; PRAGMA wal_autocheckpoint = 4000; "
       "PRAGMA journal_size_limit = 67108864";

@@ -160,7 +160,8 @@ void add_statements(std::span<const RowChange> changes, std::vector<Sql::Stateme
   }
 }
 
-Result<std::vector<std::optional<JobRow>>> find_rows(Sql& sql, std::span<const RowLookup> lookups) {
+Result<std::vector<FoundRow>> find_rows(Sql& sql, std::span<const RowLookup> lookups,
+                                        std::int64_t max_bytes) {
   std::vector<Sql::Statement> statements;
   statements.reserve(lookups.size());
   for (const RowLookup& lookup : lookups)
@@ -170,19 +171,24 @@ Result<std::vector<std::optional<JobRow>>> find_rows(Sql& sql, std::span<const R
                           "(SELECT * FROM sluice_jobs WHERE id = v1 LIMIT 1) AS job"});
   auto tables = sql.run(statements, Sql::kRead);
   if (!tables) return std::unexpected(tables.error());
-  std::vector<std::optional<JobRow>> rows(lookups.size());
+  std::vector<FoundRow> rows(lookups.size());
   std::vector<JobRow*> with_data;
-  std::size_t count = 0;
-  for (std::int64_t room = 32 << 20; count < rows.size() && room > 0; ++count) {
-    if ((*tables)[count].empty()) continue;
-    JobRow& row = rows[count].emplace(row_of((*tables)[count][0]));
-    if (const auto kind = lookups[count].data) {
-      row.parts.kind = *kind;
-      room -= row.header.bytes();
-      with_data.push_back(&row);
-    }
+  std::int64_t room = max_bytes;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if ((*tables)[i].empty()) continue;
+    JobRow& row = rows[i].row.emplace(row_of((*tables)[i][0]));
+    const auto kind = lookups[i].data;
+    if (!kind) continue;
+    // However large the first data is, it leaves some room, so that small jobs do not queue behind
+    // it.
+    const std::int64_t bytes =
+        with_data.empty() ? std::min(row.header.bytes(), room - room / 8) : row.header.bytes();
+    rows[i].is_deferred = bytes > room;
+    if (rows[i].is_deferred) continue;
+    room -= bytes;
+    row.parts.kind = *kind;
+    with_data.push_back(&row);
   }
-  rows.resize(count);
   if (with_data.empty()) return rows;
   Status ok = read_data(sql, with_data);
   if (ok) return rows;

@@ -15,8 +15,10 @@ std::vector<Sql::Statement> schema_statements();
 // Appends the statements that apply the changes. They point into `changes`, which must stay valid.
 void add_statements(std::span<const RowChange> changes, std::vector<Sql::Statement>& statements);
 
-// Returns one entry per lookup. It stops early after 32 MiB, and omits data that is unreadable.
-Result<std::vector<std::optional<JobRow>>> find_rows(Sql& sql, std::span<const RowLookup> lookups);
+// Returns one entry per lookup, and omits data that is damaged. It always answers the first lookup,
+// but defers those whose data would exceed `max_bytes`.
+Result<std::vector<FoundRow>> find_rows(Sql& sql, std::span<const RowLookup> lookups,
+                                        std::int64_t max_bytes);
 // Examines a bounded number of rows, so a page before the end can be empty.
 Result<Page> scan_rows(Sql& sql, const Scan& scan);
 // Returns the next page of open jobs after this sequence number. For the finished jobs, which can

@@ -282,6 +282,8 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { r.facts.jobs.unserved_tenants = {"a", "b"}; }},
       {"jobs_store_failing", "read-only",
        [](R& r) { r.facts.jobs = {.unserved_tenants = {"a"}, .store_error = "read-only"}; }},
+      {"jobs_blocked", "timeout", [](R& r) { r.facts.jobs.blockage = "timeout"; }},
+      {"jobs_lost", "3 transactions", [](R& r) { r.facts.jobs.lost_transactions = 3; }},
       {"jobs_split", "different database", [](R& r) { r.facts.jobs.is_split = true; }},
       {"jobs_nearly_full", "tenant-mb", [](R& r) { r.facts.jobs.nearly_full = "jobs.tenant-mb"; }},
       {"jobs_previous_key", "3 open jobs", [](R& r) { r.facts.jobs.with_previous_key["one"] = 3; }},

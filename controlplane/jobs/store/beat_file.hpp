@@ -1,0 +1,28 @@
+// Remembers the latest beat of a database outside that database, so that lost transactions are
+// noticed even after a restart. The file is not synced, and its errors are ignored, because an
+// outdated beat can only hide a loss. Calls block, and only one thread may make them at a time.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include "sluice/base/unique_fd.hpp"
+
+namespace sluice::jobs {
+
+class BeatFile {
+ public:
+  // With an empty path, the beat is kept only in memory.
+  explicit BeatFile(const std::string& path);
+
+  // Stores a beat that was read from this database, and returns how far the beat has gone back.
+  std::int64_t compare(const std::string& database, std::int64_t beat);
+  // Stores a newer beat of the same database.
+  void store(std::int64_t beat);
+
+ private:
+  UniqueFd file_;
+  std::string database_;
+  std::int64_t beat_ = 0;
+};
+
+}  // namespace sluice::jobs
