@@ -447,6 +447,22 @@ groups:
           summary: '{{ $labels.instance }}: sluice-jobs cannot use its database, and rejects new jobs'
           description: 'Run `sluice status` on the router. Remedy: repair the database or its disk; sluice-jobs then
             continues by itself.'
+      - alert: SluiceJobsBlocked
+        expr: 'sluice_health_problems{problem="jobs_blocked"} > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: The database keeps failing for some jobs'
+          description: 'Run `sluice status` on the router. Remedy: check the database''s free space, time limits and
+            log; other jobs continue.'
+      - alert: SluiceJobsLost
+        expr: 'sluice_health_problems{problem="jobs_lost"} > 0'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: The database has lost committed transactions'
+          description: 'Run `sluice status` on the router. Remedy: check that sluice-jobs uses the right server, and
+            submit recent jobs again with their keys; this warning ends after a day, or when sluice-jobs restarts.'
       - alert: SluiceJobsSplit
         expr: 'sluice_health_problems{problem="jobs_split"} > 0'
         for: 1m
@@ -477,9 +493,9 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }}: Jobs have been due for five minutes, and their destination has no replica'
-          description: 'Run `sluice status` on the router. Remedy: start the service, or cancel the jobs with `sluice
-            job cancel`.'
+          summary: '{{ $labels.instance }}: Jobs have been due for five minutes, and none has started'
+          description: 'Run `sluice status` on the router. Remedy: `sluice status` shows the cause; remove it, or cancel
+            the jobs with `sluice job cancel`.'
       - alert: SluiceJobsFailed
         expr: 'sluice_health_problems{problem="jobs_failed"} > 0'
         for: 1m

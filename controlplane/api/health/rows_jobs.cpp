@@ -54,8 +54,14 @@ void jobs_split(const Facts& facts, Found& found) {
 }
 
 void jobs_nearly_full(const Facts& facts, Found& found) {
-  if (!facts.jobs.nearly_full.empty())
+  if (facts.jobs.is_full) {
+    found.add("jobs",
+              "a limit is exceeded, so new jobs are rejected and stored jobs may wait: " +
+                  facts.jobs.nearly_full,
+              "delete finished jobs with `sluice job delete`, or raise the limit");
+  } else if (!facts.jobs.nearly_full.empty()) {
     found.add("jobs", "a limit is nearly reached: " + facts.jobs.nearly_full);
+  }
 }
 
 void jobs_previous_key(const Facts& facts, Found& found) {
@@ -66,22 +72,21 @@ void jobs_previous_key(const Facts& facts, Found& found) {
 
 // The findings name a service, so they do not fail `sluice status --strict`.
 void add_services(const Facts& facts, std::uint64_t JobFacts::Service::* count,
-                  std::string_view state, std::string_view detail, std::string_view remedy,
+                  std::string_view state, const auto& detail_of, std::string_view remedy,
                   Found& found) {
   constexpr unsigned kMaxNamed = 10;
   unsigned named = 0;
   for (const JobFacts::Service& service : facts.jobs.services) {
     if (service.*count == 0) continue;
     if (named++ == kMaxNamed) {
-      found.add("services", fmt::format("more services have {} jobs{}", state, detail)).service =
-          "(other)";
+      found.add("services", fmt::format("more services have {} jobs", state)).service = "(other)";
       return;
     }
     Finding& finding = found.add(
         "service " + service.name,
         fmt::format("has {}{} (tenant {})",
-                    quantities::counted(service.*count, fmt::format("{} job", state)), detail,
-                    service.tenant),
+                    quantities::counted(service.*count, fmt::format("{} job", state)),
+                    detail_of(service), service.tenant),
         fmt::format("{}: `sluice job list --state {} --tenant {}`", remedy, state, service.tenant));
     finding.service = service.name;
     finding.tenant = service.tenant;
@@ -89,13 +94,18 @@ void add_services(const Facts& facts, std::uint64_t JobFacts::Service::* count,
 }
 
 void jobs_failed(const Facts& facts, Found& found) {
-  add_services(facts, &JobFacts::Service::failed, "failed", "",
-               "check the errors, then retry or delete the jobs", found);
+  add_services(
+      facts, &JobFacts::Service::failed, "failed", [](const JobFacts::Service&) { return ""; },
+      "check the errors, then retry or delete the jobs", found);
 }
 
 void jobs_stalled(const Facts& facts, Found& found) {
-  add_services(facts, &JobFacts::Service::stalled, "waiting", ", but no replica",
-               "start the service, or cancel the jobs", found);
+  const auto detail_of = [](const JobFacts::Service& service) {
+    return service.obstacle.empty() ? ", but no replica"
+                                    : ", and the next one cannot start: " + service.obstacle;
+  };
+  add_services(facts, &JobFacts::Service::stalled, "waiting", detail_of,
+               "remove the cause, or cancel the jobs", found);
 }
 
 // clang-format off
@@ -128,8 +138,9 @@ constexpr Row kRows[] = {
      "wait for the jobs, or run `sluice job retry --state waiting` with each submitter's new pass",
      jobs_previous_key},
     {"jobs_stalled", Severity::kHarms, {"SluiceJobsStalled"},
-     "Jobs have been due for five minutes, and their destination has no replica",
-     "start the service, or cancel the jobs with `sluice job cancel`", jobs_stalled},
+     "Jobs have been due for five minutes, and none has started",
+     "`sluice status` shows the cause; remove it, or cancel the jobs with `sluice job cancel`",
+     jobs_stalled},
     {"jobs_failed", Severity::kHarms, {"SluiceJobsFailed"},
      "Jobs have failed, and have not been retried or deleted",
      "`sluice job list --state failed --tenant TENANT` shows their errors", jobs_failed},

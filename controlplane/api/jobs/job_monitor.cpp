@@ -1,5 +1,6 @@
 #include "controlplane/api/jobs/job_monitor.hpp"
 
+#include <map>
 #include <string>
 
 #include "sluice/agent/job_protocol.hpp"
@@ -79,6 +80,7 @@ health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {
   facts.lost_transactions = report_.lost_transactions();
   facts.is_split = report_.role() == jobs::link::Report::SPLIT;
   facts.nearly_full = report_.nearly_full();
+  facts.is_full = report_.is_full();
   for (const jobs::link::Backlog& backlog : report_.tenants()) {
     const auto tenant = calls_.tenants().find(static_cast<std::uint16_t>(backlog.tenant()));
     if (tenant == calls_.tenants().end() || tenant->second.previous_token_key.empty()) continue;
@@ -88,10 +90,13 @@ health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {
     if (open != backlog.open_by_key().end())
       facts.with_previous_key[tenant->second.name] = open->second;
   }
+  std::map<calls::ServiceKey, std::string> obstacles;
+  for (const jobs::link::Backlog& backlog : report_.destinations())
+    if (backlog.stalled()) obstacles[job_monitor::service_of(backlog)] = backlog.obstacle();
   for (const auto& [key, backlog] : backlogs_.services) {
     if (!served_ns_.contains(key.tenant)) continue;
-    facts.services.push_back(
-        {key.tenant, key.name, backlog.failed(), backlog.stalled() ? backlog.waiting() : 0});
+    facts.services.push_back({key.tenant, key.name, backlog.failed(),
+                              backlog.stalled() ? backlog.waiting() : 0, obstacles[key]});
   }
   return facts;
 }

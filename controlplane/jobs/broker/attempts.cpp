@@ -29,10 +29,10 @@ void Scheduler::begin_attempt(OpenJob& job) {
   while (job.token == 0 || attempts_.contains(job.token))
     job.token = random_();
   attempts_[job.token] = {.job = &job, .ends_ms = job.ends_ms};
+  set_memory(attempts_[job.token], memory_of(job));
   if (job.replica != kUnknownReplica) set_timer(job, kNeverMs);
   job.lane->offered(job);
-  attempt_bytes_ += memory_of(job);
-  tenants_[job.lane->key.tenant].attempt_bytes += memory_of(job);
+  job.lane->offered_ms = now_ms();
   if (job.body) {
     cache_bytes_ -= memory_of(job);
     return send(job);
@@ -56,6 +56,12 @@ void Scheduler::begin_attempt(OpenJob& job) {
       });
 }
 
+void Scheduler::set_memory(Attempt& attempt, std::int64_t bytes) {
+  const std::int64_t added = bytes - std::exchange(attempt.bytes, bytes);
+  attempt_bytes_ += added;
+  tenants_[attempt.job->lane->key.tenant].attempt_bytes += added;
+}
+
 void Scheduler::send(OpenJob& job) {
   const JobOption option{
       .attempt = Big32(job.header.attempts + 1U), .token = Big64(job.token), .id = job.header.id};
@@ -65,11 +71,10 @@ void Scheduler::send(OpenJob& job) {
 
 void Scheduler::end_attempt(OpenJob& job) {
   transport_.cancel(job.token);
+  set_memory(attempts_.at(job.token), 0);
   const bool was_accepted = attempts_.extract(std::exchange(job.token, 0)).mapped().is_accepted;
   job.lane->ended(job);
   enqueue(*job.lane);
-  attempt_bytes_ -= memory_of(job);
-  tenants_[job.lane->key.tenant].attempt_bytes -= memory_of(job);
   if (was_accepted || cache_bytes_ + memory_of(job) > kMaxCacheBytes) job.body.reset();
   if (job.body) cache_bytes_ += memory_of(job);
 }
@@ -99,12 +104,20 @@ void Scheduler::accepted(std::uint64_t token) {
   if (attempt == attempts_.end() || std::exchange(attempt->second.is_accepted, true)) return;
   OpenJob& job = *attempt->second.job;
   job.lane->accepted(job, transport_.replica_of(token));
-  job.lane->missing_since_ms = kNeverMs;
+  job.lane->health.seen(job.replica, now_ms());
   job.lane->obstacle.clear();
   enqueue(*job.lane);
   ledger_.mark_running(job.lane->key, job.header);
   if (const std::int64_t timeout_ms = job.body->terms.attempt_timeout_ms(); timeout_ms != 0)
     set_timer(job, now_ms() + timeout_ms);
+}
+
+void Scheduler::delivered(std::uint64_t token) {
+  const auto attempt = attempts_.find(token);
+  if (attempt == attempts_.end()) return;
+  accepted(token);
+  std::string().swap(attempt->second.job->body->payload);
+  set_memory(attempt->second, kBodyBytes);
 }
 
 void Scheduler::busy(std::uint64_t token) {
@@ -115,8 +128,8 @@ void Scheduler::busy(std::uint64_t token) {
   const Replica replica = transport_.replica_of(token);
   const auto before = std::exchange(attempt->second.busy_at, replica);
   if (before == replica) return;
-  lane.missing_since_ms = kNeverMs;
-  lane.obstacle = "its replicas were busy";
+  lane.health.seen(replica, now_ms());
+  lane.obstacle.clear();
   if (transport_.has_affinity(lane.key)) {
     if (replica == kUnknownReplica) return;  // The next offer will show the replica.
     if (OpenJob* surplus = lane.wait_for(job, replica)) withdraw(*surplus);
@@ -139,6 +152,8 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   }
   if (outcome || outcome.error().delivered == SLUICE_DELIVERED) accepted(token);
   if (outcome) {
+    lane.succeeded(job);
+    lane.health.succeeded(job.replica, now_ms());
     Header stored = job.header;
     Header done = stored;
     done.state = State::kDone;
@@ -161,18 +176,32 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   // The job goes to the back, because it may be the only one whose replica is unreachable.
   job.header.due_ms = now_ms();
   lane.paused_until_ms = now_ms() + 500;
-  lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());
   lane.obstacle = failure.text;
   lane.narrow();
   requeue(job);
 }
 
+void Scheduler::blame_replica(OpenJob& job, const Failure& failure) {
+  JobLane& lane = *job.lane;
+  // With affinity, a replica gets only its own jobs, which may be what fails.
+  if (failure.reason != SLUICE_DENIED && transport_.has_affinity(lane.key)) return;
+  const Replica replica = transport_.replica_of(job.token);
+  if (const std::int64_t pause_ms = lane.health.failed(replica, now_ms()); pause_ms != 0)
+    transport_.avoid(lane.key, replica, pause_ms);
+}
+
 void Scheduler::count_failure(OpenJob& job, const Failure& failure) {
+  blame_replica(job, failure);
   Header next = job.header;
   const std::int64_t backoff_ms = std::min(1000 << std::min<int>(next.attempts++, 10), 600'000);
   next.due_ms = now_ms() + backoff_ms +
                 std::uniform_int_distribution(-backoff_ms / 4, std::int64_t{0})(random_);
-  if (failure.reason == SLUICE_LOST_CONTACT || failure.reason == SLUICE_RESTARTED) ++next.losses;
+  if (failure.reason == SLUICE_LOST_CONTACT || failure.reason == SLUICE_RESTARTED) {
+    if (++next.losses >= OpenJob::kSuspectLosses) job.lane->isolate_suspects();
+    // Another suspect may have crashed the worker, which must not cost this job its last attempt.
+    if (job.lane->has_overlapped(job) && next.attempts >= job.body->terms.attempts())
+      --next.attempts;
+  }
   // A job that cannot run again fails now, and so keeps the error that explains why.
   const bool is_last = is_final(failure) || next.attempts >= job.body->terms.attempts() ||
                        next.due_ms >= job.ends_ms;

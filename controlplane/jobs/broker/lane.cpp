@@ -19,7 +19,7 @@ OpenJob* JobLane::next() const {
   OpenJob* best = nullptr;
   for (const auto& [queue_key, queue] : due_) {
     OpenJob* first = *queue.begin();
-    if ((first->is_suspect() && suspect_ != nullptr) || waiting_.contains(first->replica)) continue;
+    if ((first->is_suspect() && !admits_suspect()) || waiting_.contains(first->replica)) continue;
     const bool is_better = best == nullptr || (is_by_age || first->priority == best->priority
                                                    ? Older()(first, best)
                                                    : first->priority > best->priority);
@@ -41,7 +41,13 @@ void JobLane::offered(OpenJob& job) {
   remove_due(job);
   job.replica = kUnknownReplica;
   offers_.push_back(&job);
-  if (job.is_suspect()) suspect_ = &job;
+  if (!job.is_suspect()) return;
+  sole_suspect_ = suspects_.empty() ? &job : nullptr;
+  suspects_.insert(&job);
+}
+
+void JobLane::succeeded(const OpenJob& job) {
+  if (suspects_.contains(&job)) max_suspects_ = std::min(2 * max_suspects_, jobs);
 }
 
 void JobLane::accepted(OpenJob& job, Replica worker) {
@@ -52,14 +58,16 @@ void JobLane::accepted(OpenJob& job, Replica worker) {
   ++workers_[worker];
   ++running_;
   ++accepted_;
+  waiting_since_ms = kNeverMs;
   window_ = std::min(window_ + 1, std::max(kMaxWindow, workers_.size()));
 }
 
 void JobLane::ended(OpenJob& job) {
   stop_waiting(job);
-  if (suspect_ == &job) suspect_ = nullptr;
+  suspects_.erase(&job);
   if (std::erase(offers_, &job) != 0) return;
   --running_;
+  waiting_since_ms = kNeverMs;
   if (--workers_[job.replica] == 0) workers_.erase(job.replica);
   job.replica = kUnknownReplica;
 }

@@ -13,6 +13,7 @@
 #include <tuple>
 #include <vector>
 #include "controlplane/jobs/broker/clock.hpp"
+#include "controlplane/jobs/broker/replica_health.hpp"
 #include "controlplane/jobs/broker/transport.hpp"
 
 namespace sluice::jobs {
@@ -30,6 +31,8 @@ struct PassUse {
 using Passes = std::map<std::string, PassUse>;  // The key is the text of the pass's claims.
 
 struct OpenJob {
+  static constexpr std::uint16_t kSuspectLosses = 2;
+
   Header header;
   JobLane* lane = nullptr;
   Passes::iterator pass;
@@ -46,7 +49,7 @@ struct OpenJob {
   std::unique_ptr<Body> body;
 
   // Returns whether the job has lost so many workers that it may be what crashes them.
-  bool is_suspect() const noexcept { return header.losses >= 2; }
+  bool is_suspect() const noexcept { return header.losses >= kSuspectLosses; }
 };
 
 class JobLane {
@@ -74,13 +77,29 @@ class JobLane {
   // one for the caller to withdraw, and otherwise null.
   OpenJob* wait_for(OpenJob& job, Replica replica);
   const std::vector<OpenJob*>& offers() const noexcept { return offers_; }
+  // Returns how many attempts each worker is running.
+  const std::map<Replica, std::size_t>& workers() const noexcept { return workers_; }
+
+  // Suspects first run one at a time. The limit doubles whenever one succeeds, and starts again
+  // whenever one loses its worker.
+  bool admits_suspect() const noexcept { return suspects_.size() < max_suspects_; }
+  void succeeded(const OpenJob& job);
+  void isolate_suspects() noexcept { max_suspects_ = 1; }
+  // Returns whether the job is a suspect whose attempt has overlapped with that of another suspect.
+  bool has_overlapped(const OpenJob& job) const {
+    return suspects_.contains(&job) && sole_suspect_ != &job;
+  }
 
   const LaneKey key;
   std::size_t jobs = 0;  // The lane has this many open jobs.
-  std::string obstacle;  // This text explains why the latest job could not start.
+  // This text explains why the latest job could not start. It is empty if the replicas were busy.
+  std::string obstacle;
+  ReplicaHealth health;
   std::int64_t paused_until_ms = 0;
-  std::int64_t missing_since_ms = kNeverMs;  // Jobs have been due without a replica since then.
-  bool is_paused = false;                    // An operator has paused the lane.
+  std::int64_t offered_ms = 0;  // The latest attempt began at this time.
+  // Since this time, jobs have been due, but no attempt has been accepted or has ended.
+  std::int64_t waiting_since_ms = kNeverMs;
+  bool is_paused = false;  // An operator has paused the lane.
   bool is_queued = false;  // The lane is in its tenant's round-robin queue in the scheduler.
 
  private:
@@ -103,8 +122,9 @@ class JobLane {
   std::vector<OpenJob*> offers_;                       // The oldest offer comes first.
   std::map<Replica, OpenJob*> waiting_;                // These offers were passed to wait_for().
   std::map<Replica, std::size_t> workers_;  // The value counts the worker's running attempts.
-  // This suspect job has an attempt. Suspects run one at a time.
-  const OpenJob* suspect_ = nullptr;
+  std::set<const OpenJob*> suspects_;       // These jobs were suspects when their attempts began.
+  const OpenJob* sole_suspect_ = nullptr;   // This one has been the only suspect since then.
+  std::size_t max_suspects_ = 1;
   std::size_t window_ = 2;
   std::size_t running_ = 0;
   // Counts all attempts accepted so far, so that every eighth one can ignore the priority.

@@ -133,8 +133,29 @@ std::string Scheduler::obstacle_of(const OpenJob& job) const {
   if (job.header.state == State::kRunning) return {};
   if (job.is_blocked) return "the database cannot read or change this job";
   if (job.header.due_ms > now_ms()) return "it is not due yet";
-  if (job.lane->is_paused) return "its destination is paused";
-  return job.lane->obstacle.empty() ? "it is waiting for its turn" : job.lane->obstacle;
+  if (!job.lane->is_paused && job.token == 0 && job.is_suspect() && !job.lane->admits_suspect())
+    return "it has lost two workers, and waits for other jobs that may have crashed them";
+  return obstacle_of(*job.lane);
+}
+
+std::string Scheduler::obstacle_of(const JobLane& lane) const {
+  if (lane.is_paused) return "its destination is paused";
+  if (const std::string_view limit = ledger_.usage().limit_on_results(lane.key); !limit.empty())
+    return std::string(limit);
+  if (ledger_.database_queue().is_congested()) return "the database is overloaded";
+  if (!lane.obstacle.empty()) return lane.obstacle;
+  if (lane.health.avoids_any(now_ms())) return "a replica that keeps failing is being avoided";
+  const auto is_busy = [this](const OpenJob* job) {
+    return attempts_.at(job->token).busy_at.has_value();
+  };
+  return std::ranges::any_of(lane.offers(), is_busy) ? "its replicas are busy"
+                                                     : "it is waiting for its turn";
+}
+
+bool Scheduler::is_stalled(const JobLane& lane) const {
+  constexpr std::int64_t kStalledMs = 300'000;
+  return lane.waiting_since_ms <= now_ms() - kStalledMs &&
+         (lane.workers().empty() || !lane.obstacle.empty());
 }
 
 void Scheduler::on_timer(OpenJob& job) {
@@ -155,7 +176,7 @@ void Scheduler::on_timer(OpenJob& job) {
     return fail(
         job, {.reason = SLUICE_DENIED,
               .text = "the submitter's pass expired at " + agent::pass_date_text(pass.expires_s)});
-  const std::string& obstacle = job.lane->obstacle;
+  const std::string obstacle = obstacle_of(job);
   fail(job, {.reason = SLUICE_TIMEOUT,
              .text = "the job's lifetime has expired" + (obstacle.empty() ? "" : "; " + obstacle)});
 }
@@ -186,17 +207,26 @@ void Scheduler::review() {
   }
   const bool lacks_memory = std::exchange(lacks_memory_, false);
   // An idle lane stays until now, so that it keeps its window between bursts.
-  std::erase_if(
-      lanes_, [](const auto& entry) { return entry.second.jobs == 0 && !entry.second.is_queued; });
+  std::erase_if(lanes_, [](const auto& entry) {
+    const JobLane& lane = entry.second;
+    return lane.jobs == 0 && !lane.is_queued && !lane.health.has_failures();
+  });
+  std::vector<JobLane*> due;
   for (auto& [key, lane] : lanes_) {
-    if (lane.oldest_due_ms() == kNeverMs) {
-      lane.missing_since_ms = kNeverMs;
-      continue;
-    }
-    enqueue(lane);
+    for (const auto& [worker, attempts] : lane.workers())
+      lane.health.seen(worker, now_ms());
+    lane.health.forget_absent(now_ms());
+    const bool is_due = !lane.is_paused && lane.oldest_due_ms() != kNeverMs;
+    lane.waiting_since_ms = is_due ? std::min(lane.waiting_since_ms, now_ms()) : kNeverMs;
+    if (is_due) due.push_back(&lane);
+  }
+  // Offers to busy replicas must not keep the memory from lanes that could make progress. They are
+  // withdrawn, and the lanes that have waited longest go first.
+  if (lacks_memory) std::ranges::stable_sort(due, {}, &JobLane::offered_ms);
+  for (JobLane* lane : due) {
+    enqueue(*lane);
     if (!lacks_memory) continue;
-    // Offers to busy replicas must not keep the memory from lanes that could make progress.
-    for (OpenJob* job : std::vector(lane.offers()))
+    for (OpenJob* job : std::vector(lane->offers()))
       if (attempts_.at(job->token).busy_at) withdraw(*job);
   }
 }
@@ -216,13 +246,13 @@ void Scheduler::start_attempts() {
     lane.is_queued = false;
     OpenJob* job = !lane.is_paused && now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;
     if (job == nullptr || job->timer_ms <= now_ms()) continue;  // The job is about to expire.
-    if (!ledger_.usage().has_room_for_results(lane.key)) {
-      lane.obstacle = "there was no space for its result";
+    if (const std::string_view limit = ledger_.usage().limit_on_results(lane.key); !limit.empty()) {
+      lane.obstacle = limit;
     } else if (!transport_.has_replica(lane.key)) {
-      lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());
-      lane.obstacle = "its destination had no replica";
+      lane.obstacle = "its destination has no replica";
     } else if (attempt_bytes_ + tenant->attempt_bytes / 4 + memory_of(*job) > kMaxAttemptBytes) {
       lacks_memory_ = true;  // One tenant can take 80 % of the memory that the others leave.
+      lane.obstacle = "other attempts fill the memory of sluice-jobs";
     } else {
       begin_attempt(*job);
       enqueue(lane);

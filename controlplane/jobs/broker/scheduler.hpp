@@ -45,6 +45,11 @@ class Scheduler {
   void pause_lanes(std::function<bool(const LaneKey&)> is_paused);
   // Explains why the job waits, as in "its replicas are busy". The text is empty if the job runs.
   std::string obstacle_of(const OpenJob& job) const;
+  // Explains why the lane's due jobs wait.
+  std::string obstacle_of(const JobLane& lane) const;
+  // Returns whether the lane's due jobs have made no progress for five minutes. A lane is not
+  // stalled if it is paused, or if it only waits for its own long attempts.
+  bool is_stalled(const JobLane& lane) const;
   // Runs up to 2,000 expired timers, and the periodic review. With `starts_attempts`, also offers
   // due jobs to workers. Timers and offers wait while the database queue is congested.
   void advance(bool starts_attempts);
@@ -60,6 +65,8 @@ class Scheduler {
   void accepted(std::uint64_t token);
   void busy(std::uint64_t token);
   void finished(std::uint64_t token, std::expected<StoredResult, Failure> outcome);
+  // Works like accepted(), and frees the payload, which the transport will not read again.
+  void delivered(std::uint64_t token);
   // Returns the job if the request comes from the worker of its current attempt. The attempt then
   // counts as accepted. Otherwise, it returns null.
   OpenJob* find_running(const Id& id, std::uint64_t token, const agentlib::Message& request);
@@ -74,12 +81,15 @@ class Scheduler {
  private:
   static constexpr std::int64_t kMaxAttemptBytes = 256 << 20;
   static constexpr std::int64_t kMaxCacheBytes = 32 << 20;
+  static constexpr std::int64_t kBodyBytes =
+      4096;  // A body without its payload is about this large.
 
   struct Attempt {
     OpenJob* job = nullptr;
     // This was the job's expiry when the attempt began. renew() does not extend it.
     std::int64_t ends_ms = 0;
     std::uint64_t last_save = 0;  // This is the highest checkpoint number so far.
+    std::int64_t bytes = 0;       // The attempt counts this much towards kMaxAttemptBytes.
     bool is_accepted = false;
     std::optional<Replica> busy_at;  // This replica was the last to report that it is busy.
   };
@@ -89,7 +99,7 @@ class Scheduler {
   };
 
   static std::int64_t memory_of(const OpenJob& job) noexcept {
-    return job.header.data_bytes + std::int64_t{4096};
+    return job.header.data_bytes + kBodyBytes;
   }
   std::int64_t now_ms() const noexcept { return ledger_.clock().now_ms(); }
   // Links the job to the pass in `terms`, and lets the job expire no later than that pass.
@@ -116,6 +126,7 @@ class Scheduler {
 
   // Assigns a token, reads the job's body unless it is cached, and calls send().
   void begin_attempt(OpenJob& job);
+  void set_memory(Attempt& attempt, std::int64_t bytes);
   // Hands the job's attempt to the transport.
   void send(OpenJob& job);
   void end_attempt(OpenJob& job);
@@ -123,6 +134,8 @@ class Scheduler {
   void withdraw(OpenJob& job);
   // Ends the job's attempt without counting it, and lets the job wait again.
   void requeue(OpenJob& job);
+  // Counts a failure against the attempt's replica, and avoids a replica that keeps failing.
+  void blame_replica(OpenJob& job, const Failure& failure);
   // Ends and counts a failed attempt. The job is retried after a backoff, or fails permanently.
   void count_failure(OpenJob& job, const Failure& failure);
 

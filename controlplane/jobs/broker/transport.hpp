@@ -29,15 +29,18 @@ class WorkerTransport {
   // `range`.
   virtual bool has_affinity(const LaneKey& lane) = 0;
   // Offers a job to the lane's destination. `option` contains the attempt's token. `body` stays
-  // valid until the attempt has finished or is cancelled.
+  // valid until the attempt has finished or is cancelled, but its payload only until the transport
+  // calls Scheduler::delivered().
   virtual void start(const LaneKey& lane, const Body& body, const JobOption& option,
                      std::int64_t timeout_ms) = 0;
   // Returns whether a worker has been chosen, so that cancelling may interrupt a handler.
   virtual bool has_worker(std::uint64_t token) = 0;
-  // Returns the attempt's worker, or the replica that has last reported that it is busy.
+  // Returns the attempt's worker, or the replica that has last answered the offer.
   virtual Replica replica_of(std::uint64_t token) = 0;
   // Returns whether the request comes from the attempt's worker, or from that worker's service.
   virtual bool is_from_worker(std::uint64_t token, const agentlib::Message& request) = 0;
+  // For this long, the lane's offers treat the replica as busy.
+  virtual void avoid(const LaneKey& lane, Replica replica, std::int64_t ms) = 0;
   // Ends the attempt without reporting an outcome. An unknown token is ignored.
   virtual void cancel(std::uint64_t token) = 0;
 

@@ -25,14 +25,18 @@ void StorageUsage::count(const LaneKey& lane, const Total& jobs) {
   if (service->second.bytes == 0) services_.erase(service);
 }
 
-bool StorageUsage::has_room_for_results(const LaneKey& lane) const {
+std::string_view StorageUsage::limit_on_results(const LaneKey& lane) const {
   const auto fits = [](const auto& map, const auto& key, std::int64_t limit_mb) {
     const auto found = map.find(key);
     return found == map.end() || found->second.finished_bytes < limit_mb << 20;
   };
-  return limits_.free_mb >= limits_.min_free_mb / 2 &&
-         fits(tenants_, lane.tenant, limits_.tenant_mb) &&
-         fits(services_, std::pair(lane.tenant, lane.service), limits_.service_mb);
+  if (limits_.free_mb < limits_.min_free_mb / 2)
+    return "there is no space for results, because less than half of jobs.min-free-mb is free";
+  if (!fits(tenants_, lane.tenant, limits_.tenant_mb))
+    return "there is no space for results, because finished jobs fill jobs.tenant-mb";
+  if (!fits(services_, std::pair(lane.tenant, lane.service), limits_.service_mb))
+    return "there is no space for results, because finished jobs fill jobs.service-mb";
+  return {};
 }
 
 std::string StorageUsage::limit_above(std::int64_t percent, const LaneKey& lane,
@@ -69,12 +73,11 @@ std::string StorageUsage::limit_above(std::int64_t percent, const LaneKey& lane,
   return {};
 }
 
-std::string StorageUsage::nearly_full() const {
-  constexpr std::int64_t kPercent = 80;
+std::string StorageUsage::nearly_full(std::int64_t percent) const {
   for (const auto& [key, counts] : services_)
-    if (std::string text = limit_above(kPercent, {key.first, key.second, {}}, 0); !text.empty())
+    if (std::string text = limit_above(percent, {key.first, key.second, {}}, 0); !text.empty())
       return text;
-  return limit_above(kPercent, {}, 0);
+  return limit_above(percent, {}, 0);
 }
 
 }  // namespace sluice::jobs

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 #include "config/config.hpp"
 #include "controlplane/jobs/store/records.hpp"
@@ -42,13 +43,14 @@ class StorageUsage {
   }
   void count(const LaneKey& lane, const Total& jobs);
   // Results are stored whatever their size, so attempts must pause before they fill the disk.
-  bool has_room_for_results(const LaneKey& lane) const;
+  // Describes the limit that pauses the attempts of this lane, or returns "".
+  std::string_view limit_on_results(const LaneKey& lane) const;
   // Describes the limit that one more open job of this size would exceed, or returns "".
   std::string exceeded(const LaneKey& lane, std::int64_t bytes) const {
     return limit_above(100, lane, bytes);
   }
-  // Describes a limit of which more than 80 % is used, or returns "".
-  std::string nearly_full() const;
+  // Describes a limit of which more than this percentage is used, or returns "".
+  std::string nearly_full(std::int64_t percent = 80) const;
 
   const std::map<std::uint16_t, Counts>& tenants() const noexcept { return tenants_; }
   // Only open and failed jobs are counted by lane.

@@ -21,11 +21,16 @@ void add_counts(link::Backlog& row, std::uint16_t tenant, const StorageUsage::Co
   row.set_cancelled(row.cancelled() + count(State::kCancelled));
 }
 
-void add_delays(link::Backlog& row, const JobLane& lane, std::int64_t now_ms) {
-  constexpr std::int64_t kStalledMs = 300'000;
-  const std::int64_t due_ms = std::min({lane.oldest_due_ms(), lane.missing_since_ms, now_ms});
+void add_delays(link::Backlog& row, const JobLane& lane, const Broker::Leadership& leadership) {
+  constexpr std::size_t kMaxObstacleBytes = 120;
+  const std::int64_t now_ms = leadership.ledger.clock().now_ms();
+  const std::int64_t due_ms = std::min({lane.oldest_due_ms(), lane.waiting_since_ms, now_ms});
   row.set_oldest_s(std::max(row.oldest_s(), static_cast<std::uint64_t>(now_ms - due_ms) / 1000));
-  if (lane.missing_since_ms <= now_ms - kStalledMs) row.set_stalled(true);
+  if (!leadership.scheduler.is_stalled(lane)) return;
+  row.set_stalled(true);
+  if (!row.destination().empty())
+    row.set_obstacle(
+        agentlib::shortened(leadership.scheduler.obstacle_of(lane), kMaxObstacleBytes));
 }
 
 }  // namespace
@@ -34,7 +39,9 @@ void add_backlog(const Broker::Leadership& leadership, link::Report& report) {
   constexpr int kMaxDestinations = 200;
   constexpr std::size_t kMaxDestinationBytes = 400;
   const StorageUsage& usage = leadership.ledger.usage();
-  report.set_nearly_full(usage.nearly_full());
+  const std::string exceeded = usage.nearly_full(100);
+  report.set_is_full(!exceeded.empty());
+  report.set_nearly_full(exceeded.empty() ? usage.nearly_full() : exceeded);
   std::map<std::uint16_t, link::Backlog*> tenants;
   for (const auto& [tenant, counts] : usage.tenants())
     add_counts(*(tenants[tenant] = report.add_tenants()), tenant, counts);
@@ -51,7 +58,7 @@ void add_backlog(const Broker::Leadership& leadership, link::Report& report) {
     const auto lane = leadership.scheduler.lanes().find(key);
     if (lane == leadership.scheduler.lanes().end()) continue;
     for (link::Backlog* sum : {row, tenants.at(key.tenant)})
-      add_delays(*sum, lane->second, leadership.ledger.clock().now_ms());
+      add_delays(*sum, lane->second, leadership);
   }
   auto& rows = *report.mutable_destinations();
   std::sort(rows.pointer_begin(), rows.pointer_end(),

@@ -50,7 +50,8 @@ void Dispatcher::start(const LaneKey& lane, const Body& body, const JobOption& o
       port_.now_ns() + static_cast<std::uint64_t>(timeout_ms + 1) * kNsPerMs;
   submit(attempts_
              .emplace(option.token.get(),
-                      Attempt{submitter, lane, body, option, port_.now_ns(), deadline_ns})
+                      Attempt{submitter, lane, body, option, port_.now_ns(), deadline_ns,
+                              Progress(*this, submitter, lane, option.token.get())})
              .first->second);
 }
 
@@ -84,7 +85,19 @@ void Dispatcher::submit(Attempt& attempt) {
 void Dispatcher::Progress::on_progress(const agentlib::CallProgress& progress) {
   if (progress == latest_) return;
   latest_ = progress;
+  if (progress.replica) replica_ = progress.replica;
   if (progress.stage == Stage::kAccepted || progress.is_busy) submitter_.pending.insert(token_);
+}
+
+bool Dispatcher::Progress::admits(const Id& replica) {
+  replica_ = replica;
+  if (dispatcher_.avoided_.empty()) return true;
+  const auto avoided = dispatcher_.avoided_.find({IdHash()(replica), lane_});
+  return avoided == dispatcher_.avoided_.end() || dispatcher_.port_.now_ns() >= avoided->second;
+}
+
+void Dispatcher::avoid(const LaneKey& lane, Replica replica, std::int64_t ms) {
+  avoided_[{replica, lane}] = port_.now_ns() + static_cast<std::uint64_t>(ms) * kNsPerMs;
 }
 
 agentlib::CallProgress Dispatcher::progress_of(std::uint64_t token) const {
@@ -98,7 +111,9 @@ bool Dispatcher::has_worker(std::uint64_t token) {
 }
 
 Replica Dispatcher::replica_of(std::uint64_t token) {
-  const std::optional<Id> replica = progress_of(token).replica;
+  const auto attempt = attempts_.find(token);
+  if (attempt == attempts_.end()) return kUnknownReplica;
+  const std::optional<Id>& replica = attempt->second.progress.replica();
   return replica ? IdHash()(*replica) : kUnknownReplica;
 }
 
@@ -132,6 +147,7 @@ void Dispatcher::take_pass(const std::string& claims, const agent::Pass& pass) {
 }
 
 void Dispatcher::advance(Scheduler& scheduler, const DatabaseQueue& database_queue) {
+  std::erase_if(avoided_, [this](const auto& entry) { return entry.second <= port_.now_ns(); });
   for (auto& [tenant, server] : servers_)
     if (server.replicas() != nullptr && server.replicas()->take_replica_found()) scheduler.wake();
   for (auto& [claims, submitter] : submitters_) {
@@ -165,7 +181,8 @@ void Dispatcher::handle_pending(std::uint64_t token, Scheduler& scheduler) {
   }
   attempt.submitter.pending.erase(token);
   if (attempt.progress.latest().stage == Stage::kAccepted) {
-    scheduler.accepted(token);
+    // The call is not repeatable and ends if it is returned, so the engine never sends it again.
+    scheduler.delivered(token);
   } else if (attempt.progress.latest().is_busy) {
     scheduler.busy(token);
   }

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -26,6 +27,7 @@ class Dispatcher final : public WorkerTransport {
   bool has_worker(std::uint64_t token) override;
   Replica replica_of(std::uint64_t token) override;
   bool is_from_worker(std::uint64_t token, const agentlib::Message& request) override;
+  void avoid(const LaneKey& lane, Replica replica, std::int64_t ms) override;
   void cancel(std::uint64_t token) override;
 
   void take_settings(const link::Settings& settings);
@@ -50,14 +52,22 @@ class Dispatcher final : public WorkerTransport {
   // Keeps the latest progress event of an attempt's call until advance() tells the scheduler.
   class Progress final : public agentlib::CallObserver {
    public:
-    Progress(Submitter& submitter, std::uint64_t token) : submitter_(submitter), token_(token) {}
+    Progress(const Dispatcher& dispatcher, Submitter& submitter, const LaneKey& lane,
+             std::uint64_t token)
+        : dispatcher_(dispatcher), submitter_(submitter), lane_(lane), token_(token) {}
     void on_progress(const agentlib::CallProgress& progress) override;
+    bool admits(const Id& replica) override;
     const agentlib::CallProgress& latest() const noexcept { return latest_; }
+    // Returns the replica that has answered last, even after the call has ended.
+    const std::optional<Id>& replica() const noexcept { return replica_; }
 
    private:
+    const Dispatcher& dispatcher_;
     Submitter& submitter_;
+    const LaneKey& lane_;
     std::uint64_t token_;
     agentlib::CallProgress latest_;
+    std::optional<Id> replica_;
   };
   struct Attempt {
     Submitter& submitter;
@@ -66,7 +76,7 @@ class Dispatcher final : public WorkerTransport {
     JobOption option;
     std::uint64_t started_ns;
     std::uint64_t deadline_ns;
-    Progress progress{submitter, option.token.get()};
+    Progress progress;
     std::uint64_t call = 0;  // is 0 until the agent is registered
   };
 
@@ -81,6 +91,8 @@ class Dispatcher final : public WorkerTransport {
   const ControlLink& control_;
   TenantServers& servers_;
   std::map<std::uint64_t, bool> affinities_;  // as in the settings
+  // The value is the time until which the lane avoids the replica.
+  std::map<std::pair<Replica, LaneKey>, std::uint64_t> avoided_;
   std::unordered_map<std::uint64_t, Attempt> attempts_;
   std::map<std::string, Submitter> submitters_;  // by claims
 };

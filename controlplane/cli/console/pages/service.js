@@ -43,7 +43,7 @@ function tiles({service: row, coverage}) {
 }
 
 const jobTiles = ({waiting, running, failed, oldest_s: oldest, stalled}) => [
-  tile('Waiting jobs', number(waiting), stalled ? 'stalled without a replica' : 'including delayed jobs',
+  tile('Waiting jobs', number(waiting), stalled ? 'stalled for over five minutes' : 'including delayed jobs',
     {tone: stalled && 'warn'}),
   tile('Running jobs', number(running), 'accepted by a replica'),
   tile('Failed jobs', number(failed), 'kept for a retry', {tone: failed > 0 && 'fail'}),

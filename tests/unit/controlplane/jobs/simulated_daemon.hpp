@@ -52,8 +52,9 @@ class Daemon final : public WorkerTransport {
   };
 
   explicit Daemon(World& world, const std::string& name = "a", std::uint8_t key = 1)
-      : broker({[this] { return connect(); }, name, world.database.expected_file}, {key},
-               world.limits, *this, static_cast<std::uint64_t>(world.steady_ms)),
+      : broker({[this] { return connect(); }, name, world.database.expected_file,
+                world.database.beat_file},
+               {key}, world.limits, *this, static_cast<std::uint64_t>(world.steady_ms)),
         world_(world) {}
 
   bool has_replica(const LaneKey& /*lane*/) override { return has_replicas; }
@@ -68,6 +69,9 @@ class Daemon final : public WorkerTransport {
   }
   bool is_from_worker(std::uint64_t token, const agentlib::Message& /*request*/) override {
     return has_worker(token);
+  }
+  void avoid(const LaneKey& /*lane*/, Replica replica, std::int64_t ms) override {
+    avoided_until_ms[replica] = world_.steady_ms + ms;
   }
   void cancel(std::uint64_t token) override { offers.erase(token); }
 
@@ -121,6 +125,7 @@ class Daemon final : public WorkerTransport {
   bool is_sticky = false;
   std::uint64_t last_request = 0;
   std::map<std::uint64_t, Offer> offers;  // by token
+  std::map<Replica, std::int64_t> avoided_until_ms;
   std::function<Fault()> next_fault = [] { return Fault::kNone; };
   Broker broker;
 

@@ -165,6 +165,9 @@ struct Call final : MessageSource, Timed, InBlock {
   }
   // Derives the stage and the replica from the state. The stage is never kEnded.
   CallProgress progress() const noexcept;
+  bool admits(const Id& replica) const {
+    return options.observer == nullptr || options.observer->admits(replica);
+  }
 
   // Adds the remaining time and the fields of ordered messages to a fragment, and removes the post
   // flag in plaintext. It also updates Attempts::queued_ns. At the first fragment, it stores the

@@ -67,6 +67,9 @@ class CallObserver {
   // inside the engine's functions, including submit() before that returns the id, and cancel(). The
   // observer must live until it has received kEnded, or the engine is destroyed.
   virtual void on_progress(const CallProgress& progress) = 0;
+  // Is asked before a replica of a capability gets or rejects the call. If it returns false, the
+  // replica counts as busy.
+  virtual bool admits(const Id& /*replica*/) { return true; }
 
  protected:
   ~CallObserver() = default;

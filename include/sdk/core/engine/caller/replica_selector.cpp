@@ -35,6 +35,7 @@ void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t 
     selection->unanswered = 0;
     return;
   }
+  if (pass_over(*call, peer, now_ns)) return;
   const Offer& offer = *call->offer();
   if (is_invitation) {
     callee.followed_offer = offer.transfer;
@@ -63,6 +64,7 @@ bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t
   const bool is_busy = frame.extra.get() == std::to_underlying(RefuseReason::kBusy);
   auto* fan_out = call->as<FanOut>();
   if (fan_out == nullptr) {
+    if (!is_busy && pass_over(*call, peer, now_ns)) return true;
     is_busy ? take_busy(*call, peer, frame, now_ns)
             : calls_.fail(*call, errors_.refusal_of(*call, frame), now_ns);
     return true;
@@ -77,6 +79,15 @@ bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t
   Failure failure = errors_.refusal_of(*call, frame);
   reply.reason = failure.reason;
   reply.problem = std::move(failure.text);
+  return true;
+}
+
+bool ReplicaSelector::pass_over(Call& call, Peer& replica, std::uint64_t now_ns) {
+  if (!call.is<ReplicaSelection>() || call.admits(replica.id())) return false;
+  offers_.return_ticket(replica, call.offer()->transfer);
+  Frame busy{};
+  busy.size.set(kAtWorkSize);
+  take_busy(call, replica, busy, now_ns);
   return true;
 }
 

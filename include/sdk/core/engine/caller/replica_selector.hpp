@@ -45,6 +45,8 @@ class ReplicaSelector {
   bool note_hello(const Id& from, std::uint64_t offer, const char* problem);
 
  private:
+  // If the call's observer does not admit the replica, treats it as busy and returns true.
+  bool pass_over(Call& call, Peer& replica, std::uint64_t now_ns);
   // Handles a busy answer to an offer, which is then repeated with a back-off. Occupied handlers
   // restart the accept timeout, and a request then waits for an invitation. A one-way message asks
   // other replicas at once, and then goes to the least busy one. If the agent is shutting down, the

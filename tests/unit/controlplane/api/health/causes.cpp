@@ -289,6 +289,10 @@ const std::vector<Cause>& all_causes() {
       {"jobs_previous_key", "3 open jobs", [](R& r) { r.facts.jobs.with_previous_key["one"] = 3; }},
       {"jobs_failed", "2 failed jobs", [](R& r) { r.facts.jobs.services = {{1, "pay", 2, 0}}; }},
       {"jobs_stalled", "1 waiting job,", [](R& r) { r.facts.jobs.services = {{1, "pay", 0, 1}}; }},
+      {"jobs_stalled", "start: busy",
+       [](R& r) { r.facts.jobs.services = {{1, "pay", 0, 1, "busy"}}; }},
+      {"jobs_nearly_full", "exceeded",
+       [](R& r) { r.facts.jobs = {.nearly_full = "jobs.tenant-mb", .is_full = true}; }},
       // The dataplane.
       {"dataplane_down", "not connected", [](R& r) { r.facts.status.clear_dataplane(); }},
       {"dataplane_hangs", "has not responded",
