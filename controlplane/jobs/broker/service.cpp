@@ -258,11 +258,12 @@ void JobService::show(Exchange& exchange, JobRow* row) {
   if (row == nullptr) return reject_unknown(exchange);
   if (!authorize(exchange, row->lane)) return;
   if (exchange.request.operation == JobRequest::kResult && row->header.state == State::kDone) {
-    if (const auto result = ledger_.result_of(*row))
-      return reply(exchange.number, status_of(*row)
-                                        .add("type", result->type())
-                                        .add("from", result->from())
-                                        .finish(result->data()));
+    if (const auto result = ledger_.result_of(*row)) {
+      LineWriter line = status_of(*row);
+      line.add("type", result->type()).add("from", result->from());
+      if (!result->chunks().empty()) line.add("chunks", result->chunks());
+      return reply(exchange.number, line.finish(result->data()));
+    }
     ledger_.fail(row->lane, row->header, damage_failure());
     return look_up(exchange, &JobService::show, Kind::kResult);
   }

@@ -96,6 +96,11 @@ bool Dispatcher::Progress::admits(const Id& replica) {
   return avoided == dispatcher_.avoided_.end() || dispatcher_.port_.now_ns() >= avoided->second;
 }
 
+void Dispatcher::Progress::on_chunk(std::size_t bytes) {
+  if (bytes != 0 && chunks_.size() <= kMaxChunksBytes)
+    chunks_.append(chunks_.empty() ? "" : ",").append(std::to_string(bytes));
+}
+
 void Dispatcher::avoid(const LaneKey& lane, Replica replica, std::int64_t ms) {
   avoided_[{replica, lane}] = port_.now_ns() + static_cast<std::uint64_t>(ms) * kNsPerMs;
 }
@@ -203,6 +208,7 @@ void Dispatcher::take_event(Submitter& submitter, agentlib::Event& event, Schedu
     result.set_from(to_string(event.message->sender()));
     result.set_type(event.message->type);
     result.set_data(event.message->data, event.message->size);
+    result.set_chunks(attempts_.at(call->second).progress.chunks());
     return scheduler.finished(call->second, std::move(result));
   }
   if (event.kind != SLUICE_EVENT_FAILED) return;

@@ -57,17 +57,24 @@ class Dispatcher final : public WorkerTransport {
         : dispatcher_(dispatcher), submitter_(submitter), lane_(lane), token_(token) {}
     void on_progress(const agentlib::CallProgress& progress) override;
     bool admits(const Id& replica) override;
+    void on_chunk(std::size_t bytes) override;
+    // Returns the value of StoredResult::chunks, which is empty if there are too many.
+    std::string chunks() const { return chunks_.size() <= kMaxChunksBytes ? chunks_ : ""; }
     const agentlib::CallProgress& latest() const noexcept { return latest_; }
     // Returns the replica that has answered last, even after the call has ended.
     const std::optional<Id>& replica() const noexcept { return replica_; }
 
    private:
+    // Even when percent-encoded, the list must fit into one message beside the largest result.
+    static constexpr std::size_t kMaxChunksBytes = 256 << 10;
+
     const Dispatcher& dispatcher_;
     Submitter& submitter_;
     const LaneKey& lane_;
     std::uint64_t token_;
     agentlib::CallProgress latest_;
     std::optional<Id> replica_;
+    std::string chunks_;
   };
   struct Attempt {
     Submitter& submitter;

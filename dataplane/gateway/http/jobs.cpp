@@ -6,6 +6,7 @@
 
 #include "dataplane/gateway/agents/agent.hpp"
 #include "dataplane/gateway/common/json.hpp"
+#include "dataplane/gateway/http/job_result.hpp"
 #include "dataplane/gateway/http/routes.hpp"
 #include "sdk/core/jobs/client.hpp"
 #include "sluice/agent/conversation.hpp"
@@ -64,9 +65,12 @@ class JobCall final : public Handler {
     if (!call) return take(call.error());
     call_ = std::move(*call);
   }
+  void on_room() override {
+    if (result_) result_->on_room();
+  }
   // A client that waits for a result gets the status now, and asks another gateway.
   void on_drain() override {
-    if (!is_result_) return;
+    if (!is_result_ || result_) return;
     operation_.expire(exchange_.clock().now_ns());
     send();
   }
@@ -93,7 +97,8 @@ class JobCall final : public Handler {
     if (!operation_.ends_with(*reply, exchange_.clock().now_ns())) return pause_.after(0);
     const auto status = job_client::JobStatus::of(reply->fields);
     if (CallRecord* record = exchange_.record()) record->job = for_record(status.id);
-    if (is_result_ && !status.is_open()) return write_result(status, reply->bytes);
+    if (is_result_ && !status.is_open())
+      return write_result(status, reply->bytes, reply->fields["chunks"]);
     const bool is_accepted = is_result_ || is_submission_;
     const std::string location =
         std::string(exchange_.url()) + "/jobs/" + percent_encoded(status.id);
@@ -102,13 +107,11 @@ class JobCall final : public Handler {
                       Headers(headers).first(is_accepted ? 2 : 1));
   }
 
-  void write_result(const job_client::JobStatus& status, std::string_view bytes) {
+  void write_result(const job_client::JobStatus& status, std::string_view bytes,
+                    std::string_view chunks) {
     if (auto failure = status.why_no_result())
       return exchange_.fail(failure_from(*std::move(failure)));
-    const bool is_json = exchange_.request().accepts(kJson) && is_json_value(bytes);
-    const std::string from = to_string(status.from);
-    exchange_.respond(200, is_json ? kJson : "application/octet-stream", bytes,
-                      std::array{kNoStore, Header{"Sluice-From", from}});
+    result_ = write_job_result(exchange_, status.from, bytes, chunks);
   }
 
   Exchange& exchange_;
@@ -117,6 +120,7 @@ class JobCall final : public Handler {
   bool has_resent_ = false;
   job_client::Operation operation_;
   Timer pause_;
+  std::unique_ptr<Handler> result_;
   std::unique_ptr<CallHandle> call_;  // borrows the operation's payload
 };
 

@@ -1,5 +1,6 @@
 #include "dataplane/gateway/http/reply_body.hpp"
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <string>
@@ -41,9 +42,11 @@ class RawBody : public ReplyBody {
  protected:
   void write(std::string_view bytes, bool is_last) {
     if (!std::exchange(has_begun_, true)) {
-      const std::pair<std::string_view, std::string_view> header{"Sluice-From", from_};
-      if (is_last) return exchange_.respond(200, type_, bytes, {&header, 1});
-      exchange_.begin(type_, {&header, 1});
+      const std::array<Headers::value_type, 2> all{
+          {{"Sluice-From", from_}, {"Cache-Control", "no-store"}}};
+      const Headers headers = Headers(all).first(is_stored_ ? 2 : 1);
+      if (is_last) return exchange_.respond(200, type_, bytes, headers);
+      exchange_.begin(type_, headers);
     }
     exchange_.write(bytes);
     if (is_last) exchange_.end();
@@ -169,8 +172,11 @@ std::unique_ptr<ReplyBody> choose(Exchange& exchange, const Part& first) {
 }  // namespace
 }  // namespace reply_body
 
-std::unique_ptr<ReplyBody> ReplyBody::create(Exchange& exchange, const Part& first) {
-  return reply_body::choose(exchange, first);
+std::unique_ptr<ReplyBody> ReplyBody::create(Exchange& exchange, const Part& first,
+                                             bool is_stored) {
+  auto body = reply_body::choose(exchange, first);
+  body->is_stored_ = is_stored;
+  return body;
 }
 
 }  // namespace sluice::gateway

@@ -84,6 +84,24 @@ TEST_F(JobRoutes, AResultIsTheReplyItsFailureOrTheStatus) {
   EXPECT_EQ(forged.status, 403U);
 }
 
+TEST_F(JobRoutes, AResultHasTheFormatsOfAStreamedReply) {
+  const auto result = [&](const char* accept, const std::string& rest) -> const scripted::Client& {
+    const auto& client = send({"GET", kPath + "/result", "", {{"accept", accept}}});
+    answer("state=done" + rest);
+    EXPECT_EQ(client.ends, 1);
+    return client;
+  };
+  const char* ndjson = "application/x-ndjson";
+  EXPECT_THAT(result(ndjson, "\nhi").headers, Contains(Pair("Cache-Control", "no-store")));
+  EXPECT_EQ(result(ndjson, "\n").type, ndjson);
+  EXPECT_EQ(result(ndjson, "&chunks=2,3,1\nhi[1]7").body, "\"hi\"\n[1]\n\"7\"\n");
+  EXPECT_EQ(result(ndjson, "\n{\"n\":\"}{\"}{\"n\":2}").body, "{\"n\":\"}{\"}\n{\"n\":2}\n");
+  EXPECT_EQ(result(ndjson, "&chunks=x,99,5\nhi").body, "\"hi\"\n");
+  EXPECT_EQ(result("text/event-stream", "&chunks=1,1\nab").events.size(), 2U);
+  EXPECT_EQ(result("*/*", "&chunks=3,3\n[1][2]").body, "[1][2]");
+  EXPECT_EQ(result("application/json, text/event-stream", "&chunks=1,2\n[1]").body, "[1]");
+}
+
 TEST_F(JobRoutes, BadRequestsReachNoDaemon) {
   for (const std::string& path :
        std::vector<std::string>{"/jobs/", "/jobs/x", kPath + "/delete", kPath + "/x/retry"})

@@ -70,6 +70,8 @@ class CallObserver {
   // Is asked before a replica of a capability gets or rejects the call. If it returns false, the
   // replica counts as busy.
   virtual bool admits(const Id& /*replica*/) { return true; }
+  // Is called for each chunk of a streamed reply that the engine joins into one message.
+  virtual void on_chunk(std::size_t /*bytes*/) {}
 
  protected:
   ~CallObserver() = default;

@@ -154,6 +154,7 @@ void ReplyReceiver::deliver_chunks(Call& call, PartsIn& reply, std::uint64_t now
     if ((message->flags & SLUICE_REFUSE) != 0) return take_error(call, reply, *message, now_ns);
     const bool is_last = (message->flags & SLUICE_LAST) != 0;
     if (!call.has(SLUICE_PART)) {
+      if (call.options.observer != nullptr) call.options.observer->on_chunk(message->size);
       calls_.joiner().add(message->size);
       reply.parts.push_back(std::move(message));
       // The other half is reserved for messages that arrive in the meantime.

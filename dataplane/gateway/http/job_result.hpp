@@ -1,0 +1,17 @@
+// Writes the stored result of a job in the format that the Accept header asks for. For NDJSON and
+// events, it replays the chunks as fast as the client reads them. Use it from one thread only.
+#pragma once
+
+#include <memory>
+#include <string_view>
+
+#include "dataplane/gateway/http/exchange.hpp"
+
+namespace sluice::gateway {
+
+// `chunks` lists the sizes of the result's chunks, and may be empty. Unless the returned handler is
+// null, it needs the calls of on_room().
+std::unique_ptr<Handler> write_job_result(Exchange& exchange, const Id& from,
+                                          std::string_view bytes, std::string_view chunks);
+
+}  // namespace sluice::gateway
