@@ -17,12 +17,13 @@ export SLUICE_AGENT_LIBRARY PYTHONPATH=$source_root/include/sdk/python PYTHONDON
 submitter=(/usr/bin/python3 "$source_root/tests/e2e/jobs/submitter.py" "$work/web.agent")
 gateway_ports=${gateway_ports/1.1\/28/1.1/27}
 
+# The variable jobs_settings can add settings for jobs.
 start_engine() {
   if [ "$engine" = postgres ]; then
     create_postgres
-    start_jobs_router "database-file: $work/database"
+    start_jobs_router "database-file: $work/database${jobs_settings:+, $jobs_settings}"
   else
-    start_jobs_router
+    start_jobs_router "${jobs_settings:-}"
   fi
   start_jobs j
   pass_file web

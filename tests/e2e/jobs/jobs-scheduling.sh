@@ -24,4 +24,8 @@ check "new workers fill their slots" holds native scaling
 for way in native remote; do
   check "the shutdown of a $way worker uses no attempt" holds $way shutdown $way
 done
+for fault in denies fails; do
+  check "a replica that $fault every job does not get the backlog" holds native bad_replica $fault
+done
+check "a streamed result keeps its chunks over HTTP" holds native streamed "${url_of[g]#*://}" "$(make_pass web)"
 finish

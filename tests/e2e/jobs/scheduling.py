@@ -1,6 +1,8 @@
 """Checks how jobs reach the slots of workers. Usage: scheduling.py SUBMITTER-FILE WORKER-FILE CASE [ARGUMENT...]"""
 import asyncio
 import contextlib
+import http.client
+import json
 import sys
 
 import sluice
@@ -92,6 +94,38 @@ async def shutdown(web, capability):
     await start_worker(capability, "new")
     await until(lambda: started == ["old", "new"])
     assert (await job.status()).error is None
+
+
+async def bad_replica(web, fault):
+    """One replica denies or fails every job at once, beside one that works through a backlog."""
+    def fail(message):
+        raise sluice.HandlerError(500, "broken")
+
+    await start_worker(fault, slots=2)
+    bad = await agents.enter_async_context(sluice.Agent(sys.argv[2]))
+    jobs = await asyncio.gather(*(web.submit(f"@{fault}", "0.1", attempts=1) for _ in range(150)))
+    bad.serve(fault, callers=["e2e/test/other"] if fault == "denies" else None)(fail)
+    results = await asyncio.gather(*(job.result() for job in jobs), return_exceptions=True)
+    failed = sum(isinstance(result, sluice.Error) for result in results)
+    assert 0 < failed <= 30, failed
+
+
+async def streamed(web, url, token):
+    """The result is larger than the gateway's buffer for one client."""
+    chunks = [f"{number} " * 300 for number in range(1000)]
+    worker = await agents.enter_async_context(sluice.Agent(sys.argv[2]))
+
+    @worker.serve("streamed")
+    async def stream(message):
+        for chunk in chunks:
+            yield chunk
+
+    job = await web.submit("@streamed", "")
+    assert (await job.result()).text == "".join(chunks)
+    gateway = http.client.HTTPConnection(url, timeout=60)
+    gateway.request("GET", f"/jobs/{job.id}/result",
+                    headers={"Authorization": f"Bearer {token}", "Accept": "application/x-ndjson"})
+    assert [json.loads(line) for line in gateway.getresponse()] == chunks
 
 
 async def main():

@@ -1,0 +1,49 @@
+#!/usr/bin/env bash
+# RESULTS_MB results of 1 MB expire at once, and new jobs keep running. SQLite has FREE_MB of a disk in memory left.
+# PostgreSQL needs DELETE_MS to delete each result.
+#
+#   RESULTS_MB=2000 FREE_MB=100 DELETE_MS=10 scripts/test --quick jobs-expiry jobs-expiry-postgres
+# shellcheck source=tests/e2e/jobs/storage.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/storage.sh"
+
+results_mb=${RESULTS_MB:-80}
+room_mb=$((2 * results_mb + 200))
+mkdir "$work/jobs"
+mount -t tmpfs -o "size=${room_mb}m" tmpfs "$work/jobs"
+jobs_settings="service-mb: $room_mb, tenant-mb: $room_mb" start_engine
+check "$results_mb MB of results are stored" "${load[@]}" fill "$results_mb"
+stop j
+
+# They expire soon after the restart, when the new jobs are already running.
+on_database "UPDATE sluice_jobs SET delete_ms = $(date +%s%3N) + 8000"
+if [ "$engine" = postgres ]; then
+  sql "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql
+    AS 'BEGIN PERFORM pg_sleep(${DELETE_MS:-100} * 1e-9 * length(OLD.bytes)); RETURN OLD; END'"
+  sql 'CREATE TRIGGER slow BEFORE DELETE ON sluice_data FOR EACH ROW EXECUTE FUNCTION slow()'
+else
+  mount -o "remount,size=$(($(database_kb) + ${FREE_MB:-30} * 1024))k" "$work/jobs"
+fi
+start_jobs j
+start load "${load[@]}" run 2 100
+began=$SECONDS
+expired() { on_database 'SELECT count(*) FROM sluice_jobs WHERE data_bytes = 1000000'; }
+is_below() { [ "$("$1")" -lt "$2" ]; }
+# falls_to COMMAND VALUE: has no time limit while the command's output keeps falling.
+falls_to() {
+  local value
+  while value=$("$1") && [ "$value" -gt "$2" ]; do
+    rest_ms 1000
+    wait_for is_below "$1" "$value" || return
+  done
+  [ "$value" -le "$2" ]
+}
+check "the results are deleted" falls_to expired 0
+note "they were gone $((SECONDS - began)) s after the restart"
+wait_for test -s "$work/load.log"
+end_load
+check "no job has waited for long" test "$(slowest_ms)" -lt 15000
+if [ "$engine" = sqlite ]; then
+  check "the space returns to the file system" falls_to database_kb $((20000 + $(jobs_done)))
+  note "it was back $((SECONDS - began)) s after the restart"
+fi
+finish

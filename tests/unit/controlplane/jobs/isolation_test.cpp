@@ -1,0 +1,169 @@
+// One job, replica or batch that fails must not hold up the others, and must be reported.
+#include "tests/unit/controlplane/jobs/fixture.hpp"
+
+namespace sluice::jobs::simulated {
+namespace {
+
+// The database rejects every value of more than 10 kB while `error_` is set.
+class JobsWithSizeLimit : public Jobs {
+ protected:
+  struct Limited final : Sql {
+    Limited(std::unique_ptr<Sql> its_inner, const std::optional<ErrorCode>& its_error)
+        : inner(std::move(its_inner)), error(its_error) {}
+    Result<std::vector<Table>> run(std::span<const Statement> statements, Mode mode) override {
+      for (const Statement& statement : statements) {
+        for (const Value& value : statement.values) {
+          const auto* bytes = std::get_if<std::string_view>(&value);
+          if (error && bytes != nullptr && bytes->size() > 10'000) return fail(*error, "too large");
+        }
+      }
+      return inner->run(statements, mode);
+    }
+    std::unique_ptr<Sql> inner;
+    const std::optional<ErrorCode>& error;
+  };
+
+  JobsWithSizeLimit() {
+    world_.database.connect =
+        [this, connect = world_.database.connect]() -> Result<std::unique_ptr<Sql>> {
+      return std::make_unique<Limited>(connect().value(), error_);
+    };
+    restart();
+  }
+  void pass(int seconds) {
+    for (; seconds > 0 || daemon_->broker.error(); --seconds)
+      run(1000);
+  }
+
+  std::optional<ErrorCode> error_ = ErrorCode::kTimeout;
+  const std::string large_ = std::string(20'000, 'x');
+};
+
+TEST_F(JobsWithSizeLimit, AResultThatCannotBeStoredFailsOnlyItsJob) {
+  const std::string large = submit();
+  const std::string small = submit();
+  daemon_->answer(token_of(large), large_);
+  finish(small);
+  pass(10);
+  EXPECT_EQ(field(small), "done");
+  EXPECT_EQ(ask("status", large).code, 507);
+  EXPECT_TRUE(daemon_->broker.blockage().contains(large));
+  pass(100);
+  EXPECT_EQ(field(large, "error"), "the database could not store the job's result");
+  EXPECT_EQ(daemon_->broker.blockage(), "");
+  ask("retry", large);
+  finish(large);
+  EXPECT_EQ(field(large), "done");
+}
+
+TEST_F(JobsWithSizeLimit, OnlyItsOwnerCanCancelABlockedJob) {
+  const std::string ended = submit();
+  const std::string saving = submit();
+  daemon_->send("op=save&id=" + attempt(saving, accept(saving)) + '\n' + large_);
+  finish(ended, large_);
+  pass(20);
+  for (const std::string& id : {ended, saving}) {
+    EXPECT_EQ(ask("cancel", id, pass_of("acme/prod/shop")).code, 404);
+    EXPECT_EQ(ask("cancel", id).fields["state"], "cancelled");
+    EXPECT_EQ(ask("delete", id).code, 200);
+  }
+  EXPECT_EQ(daemon_->broker.active()->ledger.usage().tenants().at(1).bytes, 0);
+}
+
+TEST_F(JobsWithSizeLimit, AResultWaitsForAFullDiskButASubmissionDoesNot) {
+  error_ = ErrorCode::kExhausted;
+  const std::string id = submit();
+  daemon_->send(submission("", large_));
+  finish(id, large_);
+  pass(5);
+  daemon_->send(submission("", large_));
+  pass(150);
+  error_.reset();
+  pass(31);
+  EXPECT_EQ(ask("result", id).bytes, large_);
+  EXPECT_EQ(sql("SELECT count(*) FROM sluice_jobs"), 1);
+  EXPECT_EQ(daemon_->broker.active()->ledger.usage().tenants().at(1).open(), 0);
+}
+
+TEST_F(Jobs, DeletedBytesCountTowardsABatch) {
+  for (int i = 0; i < 20; ++i)
+    finish(submit());
+  sql("UPDATE sluice_jobs SET data_bytes = 7000000");
+  restart();
+  world_.steady_ms += kDayMs;
+  std::int64_t left = 20;
+  while (const auto task = daemon_->advance()) {
+    task->work();
+    task->finish();
+    const std::int64_t before = std::exchange(left, sql("SELECT count(*) FROM sluice_jobs"));
+    EXPECT_LE(before - left, 2);
+  }
+  EXPECT_EQ(left, 0);
+}
+
+TEST_F(Jobs, LostTransactionsAreReportedUnlessTheyWereRestored) {
+  world_.database.beat_file = folder_ + "/jobs.beat";
+  restart();
+  finish(submit());
+  sql("UPDATE sluice_head SET beat = beat - 2");
+  for (int i = 0; i < 3; ++i)
+    run(2000);
+  EXPECT_EQ(daemon_->broker.lost_transactions(), 2);
+  run(kDayMs);
+  EXPECT_EQ(daemon_->broker.lost_transactions(), 0);
+  sql("UPDATE sluice_head SET beat = beat - 3");
+  restart();
+  EXPECT_EQ(daemon_->broker.lost_transactions(), 3);
+  sql("UPDATE sluice_head SET beat = beat - 1, restored = 1");
+  restart();
+  EXPECT_EQ(daemon_->broker.lost_transactions(), 0);
+}
+
+TEST_F(Jobs, SuspectsRunTogetherAgainButOnlyTheCulpritFails) {
+  std::vector<std::string> ids(12);
+  for (std::string& id : ids)
+    id = submit("&attempts=3");
+  sql("UPDATE sluice_jobs SET attempts = 2, losses = 2");
+  restart();
+  std::size_t most = 0;
+  for (int round = 0; round < 20; ++round, run(10'000)) {
+    for (const std::string& id : ids)
+      if (token_of(id) != 0) accept(id);
+    most = std::max(most, daemon_->offers.size());
+    const bool crashes = token_of(ids[5]) != 0;
+    for (const auto& [token, offer] : std::map(daemon_->offers))
+      crashes ? refuse(to_string(offer.option.id), SLUICE_LOST_CONTACT)
+              : finish(to_string(offer.option.id));
+  }
+  EXPECT_GE(most, 8U);
+  for (const std::string& id : ids)
+    EXPECT_EQ(field(id), id == ids[5] ? "failed" : "done");
+}
+
+TEST(JobReplicas, AreAvoidedOnlyWhileAnotherOneWorks) {
+  ReplicaHealth health;
+  for (Replica i = 0; i < 20; ++i)
+    EXPECT_EQ(health.failed(1 + i % 2, 0), 0);
+  health.succeeded(2, 0);
+  std::int64_t now_ms = 0;
+  for (const std::int64_t pause_ms : {100, 400, 1600, 6400, 25'600, 30'000}) {
+    EXPECT_EQ(health.failed(1, now_ms), pause_ms);
+    now_ms += health.failed(1, now_ms);
+  }
+  health.forget_absent(now_ms);
+  EXPECT_EQ(health.failed(1, now_ms), 0);
+}
+
+// The hosts are missing directories, so no connection leaves the process.
+TEST(JobPostgres, ErrorsNameAllHostsButNoPartOfThePassword) {
+  const auto error_of = [](const std::string& url) {
+    return open_postgres("postgresql://" + url).error();
+  };
+  EXPECT_EQ(error_of("%2Fmissing:secret/x@%2Fmissing/jobs").code(), ErrorCode::kInvalidArgument);
+  EXPECT_FALSE(error_of("%2Fmissing:4711/x@%2Fmissing/jobs").message().contains("4711"));
+  const std::string both = error_of("jobs:secret@%2Fmissing-a,%2Fmissing-b/jobs").message();
+  EXPECT_TRUE(both.contains("missing-a") && both.contains("missing-b")) << both;
+}
+
+}  // namespace
+}  // namespace sluice::jobs::simulated
