@@ -10,12 +10,15 @@
 #include <sluice/agent_message.hpp>
 
 #include <chrono>
+#include <cstddef>
 #include <cstdint>
+#include <exception>
 #include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace sluice {
 inline namespace agent_5 {
@@ -50,6 +53,19 @@ struct JobStatus {
   std::optional<Error> error;  // This is the latest failure.
 };
 
+struct JobEntry : JobStatus {
+  std::string key;
+  std::string obstacle;  // This says why the job waits, and is otherwise empty.
+  Time submitted;
+  std::uint64_t size = 0;  // The payload has this many bytes.
+};
+
+struct JobFilter {
+  std::optional<sluice_job_state> state = {};
+  std::optional<std::string> to = {};
+  std::size_t limit = 0;  // 0 means all jobs.
+};
+
 // Refers to a stored job, which continues without this object. It must not outlive its agent.
 class Job {
  public:
@@ -64,6 +80,13 @@ class Job {
         0)
       throw Error(error);
     return Message(reply);
+  }
+  // Returns what was submitted. A job that is done no longer has its payload.
+  Message payload() const {
+    sluice_error error;
+    sluice_message* stored = nullptr;
+    if (sluice_job_payload(agent_, id_.c_str(), &stored, &error) != 0) throw Error(error);
+    return Message(stored);
   }
   JobStatus status() const { return ask(sluice_job_status); }
   // A job that has ended stays as it is.
@@ -97,6 +120,30 @@ class Job {
     return Job(agent, info.id);
   }
 
+  static std::vector<JobEntry> list(sluice_agent* agent, const JobFilter& filter) {
+    struct Found {
+      std::size_t limit;
+      std::vector<JobEntry> jobs;
+      std::exception_ptr exception;  // It must not pass through the C library.
+    } found{filter.limit, {}, nullptr};
+    const auto visit = [](void* user, const sluice_job_entry* entry) {
+      Found& to = *static_cast<Found*>(user);
+      try {
+        to.jobs.push_back({status_of(entry->info), entry->key, entry->obstacle,
+                           time_of(entry->submitted_ms), entry->size});
+      } catch (...) {
+        to.exception = std::current_exception();
+      }
+      return to.exception || to.jobs.size() == to.limit ? 1 : 0;
+    };
+    sluice_error error;
+    if (sluice_job_list(agent, filter.state ? static_cast<std::int32_t>(*filter.state) : 0,
+                        filter.to ? filter.to->c_str() : nullptr, visit, &found, &error) != 0)
+      throw Error(error);
+    if (found.exception) std::rethrow_exception(found.exception);
+    return std::move(found.jobs);
+  }
+
   static JobStatus::Time time_of(std::uint64_t ms) {
     if (ms == 0) return std::nullopt;
     return std::chrono::system_clock::time_point(std::chrono::milliseconds(ms));
@@ -106,6 +153,10 @@ class Job {
     sluice_job_info info;
     sluice_error error;
     if (operation(agent_, id_.c_str(), &info, &error) != 0) throw Error(error);
+    return status_of(info);
+  }
+
+  static JobStatus status_of(const sluice_job_info& info) {
     JobStatus all{info.id,
                   static_cast<sluice_job_state>(info.state),
                   info.to,

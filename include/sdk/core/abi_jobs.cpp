@@ -33,24 +33,28 @@ jobs::Fields submission_fields(const sluice_call& call, const sluice_job_options
   return fields;
 }
 
+sluice_job_info info_of(const JobStatus& status) {
+  sluice_job_info info{};
+  status.id.copy(info.id, sizeof info.id - 1);
+  shortened(status.to, sizeof info.to - 1).copy(info.to, sizeof info.to - 1);
+  info.state = static_cast<std::int32_t>(std::ranges::find(jobs::kStateNames, status.state) -
+                                         jobs::kStateNames.begin()) +
+               SLUICE_JOB_WAITING;
+  info.attempt = status.attempt;
+  info.due_ms = status.due_ms;
+  info.ends_ms = status.ends_ms;
+  if (status.error) tell(&info.error, *status.error);
+  return info;
+}
+
 // Performs an operation whose reply is a status.
 int ask_about_job(sluice_agent* agent, const job_client::Request& request, const sluice_call& base,
                   sluice_job_info* info, sluice_error* error) {
   const auto reply = job_client::perform(agent, request, base);
   if (!reply) return tell(error, reply.error());
   const JobStatus status = JobStatus::of(reply->fields);
-  if (!status.warning.empty()) agent->core->warn_of_job_pass(status.warning, status.ends_ms);
-  if (info == nullptr) return 0;
-  *info = {};
-  status.id.copy(info->id, sizeof info->id - 1);
-  shortened(status.to, sizeof info->to - 1).copy(info->to, sizeof info->to - 1);
-  info->state = static_cast<std::int32_t>(std::ranges::find(jobs::kStateNames, status.state) -
-                                          jobs::kStateNames.begin()) +
-                SLUICE_JOB_WAITING;
-  info->attempt = status.attempt;
-  info->due_ms = status.due_ms;
-  info->ends_ms = status.ends_ms;
-  if (status.error) tell(&info->error, *status.error);
+  if (!status.warning.empty()) agent->core->warn_of_job(status.warning, status.ends_ms);
+  if (info != nullptr) *info = info_of(status);
   return 0;
 }
 
@@ -85,8 +89,8 @@ std::expected<job_client::Reply, Failure> ask_in_attempt(const Message& attempt,
   sluice_agent agent{std::static_pointer_cast<Core>(attempt.owner.lock()), {}};
   if (!agent.core || !is_open_request(attempt))
     return std::unexpected(Failure{.reason = SLUICE_CANCELLED, .text = "this attempt has ended"});
-  request.fields = {{"id", to_string(attempt.job->id)},
-                    {"token", std::to_string(attempt.job->token.get())}};
+  request.fields["id"] = to_string(attempt.job->id);
+  request.fields["token"] = std::to_string(attempt.job->token.get());
   if (request.op == "save") request.fields["number"] = std::to_string(agent.core->next_save());
   sluice_call base{};
   base.flags = SLUICE_NESTED;
@@ -154,6 +158,45 @@ int sluice_job_retry(sluice_agent* agent, const char* id, sluice_job_info* info,
   return ask_about_job(agent, "retry", id, info, error);
 }
 
+int sluice_job_list(sluice_agent* agent, int32_t state, const char* to, sluice_job_visitor visit,
+                    void* user, sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (visit == nullptr || state < 0 || state > SLUICE_JOB_CANCELLED)
+      return tell(error, SLUICE_INVALID, "the visitor is null, or the state is not that of a job");
+    job_client::Request request{.op = "list", .fields = {{"after", "0"}}};
+    if (state != 0)
+      request.fields["state"] =
+          jobs::kStateNames[static_cast<std::size_t>(state - SLUICE_JOB_WAITING)];
+    if (to != nullptr) request.fields["to"] = to;
+    while (!request.fields["after"].empty()) {
+      const auto reply = job_client::perform(agent, request);
+      if (!reply) return tell(error, reply.error());
+      const auto page = job_client::JobPage::of(*reply);
+      if (!page) return tell(error, page.error());
+      for (const JobStatus& job : page->jobs) {
+        const sluice_job_entry entry{info_of(job), job.key.c_str(), job.obstacle.c_str(),
+                                     job.submitted_ms, job.size.value_or(0)};
+        if (visit(user, &entry) != 0) return 0;
+      }
+      request.fields["after"] = page->next;
+    }
+    return 0;
+  });
+}
+
+int sluice_job_payload(sluice_agent* agent, const char* id, sluice_message** payload,
+                       sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (payload != nullptr) *payload = nullptr;
+    if (id == nullptr || payload == nullptr)
+      return tell(error, SLUICE_INVALID, "the job's id or the pointer for the payload is null");
+    auto reply = job_client::perform(agent, {.op = "payload", .fields = {{"id", id}}});
+    if (!reply) return tell(error, reply.error());
+    *payload = without_line(*reply, JobStatus::of(reply->fields));
+    return 0;
+  });
+}
+
 int sluice_job_of(const sluice_message* message, sluice_job_attempt* attempt) {
   if (attempt != nullptr) *attempt = {};
   const JobOption* job = message == nullptr ? nullptr : message_of(message).job.get();
@@ -193,6 +236,18 @@ int sluice_job_save(const sluice_message* request, const void* data, size_t size
     const std::string_view bytes(static_cast<const char*>(data), size);
     if (is_made_by_hand(request)) return save_test_checkpoint(message_of(request), bytes, error);
     const auto reply = ask_in_attempt(message_of(request), {.op = "save", .bytes = bytes});
+    return reply ? 0 : tell(error, reply.error());
+  });
+}
+
+int sluice_job_set_retry_delay(const sluice_message* request, uint64_t delay_ms,
+                               sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (!is_attempt(request, error)) return kFailed;
+    if (is_made_by_hand(request)) return 0;  // A test's request has no next attempt.
+    const auto reply = ask_in_attempt(
+        message_of(request),
+        {.op = "retry_delay", .fields = {{"delay", job_client::seconds_text(delay_ms)}}});
     return reply ? 0 : tell(error, reply.error());
   });
 }

@@ -142,9 +142,9 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   void done(Message& message, bool has_failed, std::uint16_t code) noexcept override;
   // Returns the engine's statistics, after adding the sockets' latest overflows.
   std::vector<sluice_counter> counters();
-  // Warns that the pass expires before a job's lifetime ends, once for each expiry time `ends_ms`.
+  // Passes on the daemon's warning: once for each expiry time `ends_ms`, and always if that is 0.
   // The warning is an event if the program fetches events, and otherwise goes to stderr.
-  void warn_of_job_pass(const std::string& text, std::uint64_t ends_ms);
+  void warn_of_job(const std::string& text, std::uint64_t ends_ms);
   // Returns a number that orders the checkpoints of each attempt.
   std::uint64_t next_save() noexcept { return ++saves_; }
 
@@ -370,7 +370,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // The value of Links::overflows() at the last count_overflows().
   std::uint32_t overflows_ = 0;
   std::atomic<std::uint64_t> saves_ = 0;
-  // The expiry time of which warn_of_job_pass() has last warned.
+  // The expiry time of which warn_of_job() has last warned.
   std::uint64_t warned_pass_end_s_ = 0;
   // The program has called next() at least once.
   bool fetches_events_ = false;

@@ -78,12 +78,12 @@ void Core::count_overflows() noexcept {
   }
 }
 
-void Core::warn_of_job_pass(const std::string& text, std::uint64_t ends_ms) {
+void Core::warn_of_job(const std::string& text, std::uint64_t ends_ms) {
   Lock lock(mutex_);
   const std::uint64_t end_s = (ends_ms + 500) / 1000;
-  if (end_s == 0 || std::exchange(warned_pass_end_s_, end_s) == end_s) return;
+  if (end_s != 0 && std::exchange(warned_pass_end_s_, end_s) == end_s) return;
   if (fetches_events_) {
-    driver_.warn({.reason = SLUICE_DENIED, .text = text});
+    driver_.warn({.reason = end_s != 0 ? SLUICE_DENIED : SLUICE_REFUSED, .text = text});
     return step(monotonic_ns());
   }
   lock.unlock();

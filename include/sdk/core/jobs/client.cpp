@@ -36,6 +36,17 @@ std::uint64_t ms_in(std::string_view seconds) {
   return whole * 1000 + number_in<std::uint64_t>((std::string(seconds) + "000").substr(0, 3));
 }
 
+std::optional<Failure> error_in(const jobs::Fields& fields) {
+  const auto reason = number_in<unsigned>(field(fields, "reason"));
+  if (reason == 0) return std::nullopt;
+  const auto delivered = number_in<unsigned>(field(fields, "delivered"));
+  return Failure{.reason = static_cast<sluice_reason>(std::min<unsigned>(reason, SLUICE_SYSTEM)),
+                 .delivered = static_cast<sluice_delivered>(
+                     std::min<unsigned>(delivered, SLUICE_MAYBE_DELIVERED)),
+                 .code = number_in<std::uint16_t>(field(fields, "code")),
+                 .text = std::string(field(fields, "error"))};
+}
+
 std::uint32_t ms_until(std::uint64_t end_ns, std::uint64_t now_ns, std::uint32_t most_ms) {
   if (end_ns <= now_ns) return 0;
   return static_cast<std::uint32_t>(
@@ -105,7 +116,7 @@ std::expected<Reply, Failure> call_daemon(sluice_agent* agent, const Operation::
 
 }  // namespace
 
-JobStatus JobStatus::of(const jobs::Fields& fields) {
+JobStatus JobStatus::of(const jobs::Fields& fields, std::string_view history) {
   JobStatus status;
   status.id = field(fields, "id");
   status.to = field(fields, "to");
@@ -117,16 +128,34 @@ JobStatus JobStatus::of(const jobs::Fields& fields) {
   status.type = number_in<std::uint16_t>(field(fields, "type"));
   status.from = parse_id(field(fields, "from")).value_or(Id{});
   status.warning = field(fields, "warning");
-  if (const auto reason = number_in<unsigned>(field(fields, "reason")); reason != 0) {
-    const auto delivered = number_in<unsigned>(field(fields, "delivered"));
-    status.error = Failure{
-        .reason = static_cast<sluice_reason>(std::min<unsigned>(reason, SLUICE_SYSTEM)),
-        .delivered =
-            static_cast<sluice_delivered>(std::min<unsigned>(delivered, SLUICE_MAYBE_DELIVERED)),
-        .code = number_in<std::uint16_t>(field(fields, "code")),
-        .text = std::string(field(fields, "error"))};
+  status.error = error_in(fields);
+  status.key = field(fields, "key");
+  if (fields.contains("size")) status.size = number_in<std::uint64_t>(field(fields, "size"));
+  status.submitted_ms = ms_in(field(fields, "submitted"));
+  status.pass = field(fields, "pass");
+  status.obstacle = field(fields, "obstacle");
+  if (fields.contains("revoked")) status.is_revoked = field(fields, "revoked") == "1";
+  while (!history.empty()) {
+    if (const auto line = jobs::take_line(history)) {
+      status.history.push_back({number_in<std::uint32_t>(field(*line, "attempt")),
+                                std::string(field(*line, "worker")), ms_in(field(*line, "started")),
+                                ms_in(field(*line, "ended")), error_in(*line)});
+    }
   }
   return status;
+}
+
+std::expected<JobPage, Failure> JobPage::of(const Reply& reply) {
+  JobPage page;
+  page.next = field(reply.fields, "next");
+  for (std::string_view paused = field(reply.fields, "paused"); !paused.empty();)
+    page.paused.emplace_back(cut(paused, '\n'));
+  for (std::string_view lines = reply.bytes; !lines.empty();) {
+    const auto line = reply_in(cut(lines, '\n'), true);
+    if (!line) return std::unexpected(line.error());
+    page.jobs.push_back(JobStatus::of(line->fields));
+  }
+  return page;
 }
 
 std::optional<Failure> JobStatus::why_no_result() const {
@@ -158,7 +187,8 @@ Operation::Operation(const Request& request, std::uint64_t now_ns)
       resend_until_ns_(deadline_ns_),
       pause_ns_(50 * kNsPerMs),
       is_result_(request.op == "result"),
-      is_persistent_(is_result_ || request.op == "load" || request.op == "save"),
+      is_persistent_(is_result_ || request.op == "load" || request.op == "save" ||
+                     request.op == "retry_delay"),
       has_random_key_(request.op == "submit" && !request.fields.contains("key")) {
   const std::uint64_t wait_ns =
       (request.wait_ms == 0 ? kDefaultWaitMs : request.wait_ms) * kNsPerMs;
@@ -190,11 +220,14 @@ std::expected<std::uint64_t, Failure> Operation::after_failure(Failure failure,
   const bool is_down = is_outage(failure);
   if ((is_down || failure.code == 0) && failure.delivered != SLUICE_NOT_DELIVERED)
     may_have_arrived_ = true;
+  const std::uint64_t pause_ns = std::exchange(pause_ns_, std::min(2 * pause_ns_, kNsPerSecond));
+  // Too many calls wait for results. The call at the deadline does not wait, so it is accepted.
+  if (is_result_ && code == jobs::Code::kLimit && now_ns < deadline_ns_)
+    return std::min(pause_ns, deadline_ns_ - now_ns);
   // The last call needs some time too, or its timeout would hide the cause.
   if (is_down && (is_persistent_ || code != jobs::Code::kStoreFailing) &&
       now_ns + 200 * kNsPerMs < resend_until_ns_) {
-    return std::min(std::exchange(pause_ns_, std::min(2 * pause_ns_, kNsPerSecond)),
-                    (resend_until_ns_ - now_ns) / 2);
+    return std::min(pause_ns, (resend_until_ns_ - now_ns) / 2);
   }
   if (failure.code != 0) failure.reason = reason_of(code);
   failure.delivered = may_have_arrived_ ? SLUICE_MAYBE_DELIVERED : SLUICE_NOT_DELIVERED;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "sdk/core/engine/common/failure.hpp"
 #include "sluice/agent.h"
@@ -19,6 +20,15 @@ namespace sluice::job_client {
 
 // The address of the capability that sluice-jobs serves.
 inline constexpr char kDaemon[] = "@sluice/jobs";
+
+struct AttemptStatus {
+  std::uint32_t number = 0;
+  std::string worker;
+  // Both count from the Unix epoch. The end is 0 while the attempt runs.
+  std::uint64_t started_ms = 0;
+  std::uint64_t ended_ms = 0;
+  std::optional<agentlib::Failure> error;
+};
 
 struct JobStatus {
   std::string id;
@@ -38,11 +48,21 @@ struct JobStatus {
   // The message type of the result, and the worker that has sent it.
   std::uint16_t type = 0;
   Id from;
-  // This is set if the submitter's pass expires before the job's lifetime ends.
+  // This is set if the submitter's pass expires before the job's lifetime ends, or if the submitted
+  // key belongs to a job that will not run.
   std::string warning;
+  // Only `status` and `list` return the remaining fields, as far as the daemon knows them.
+  std::string key;
+  std::optional<std::uint64_t> size;
+  std::uint64_t submitted_ms = 0;
+  std::string pass;
+  std::string obstacle;  // This says why the job waits.
+  std::optional<bool> is_revoked;
+  std::vector<AttemptStatus> history;
 
-  // Reads the fields of a reply. Missing or malformed fields keep their defaults.
-  static JobStatus of(const jobs::Fields& fields);
+  // Reads the fields of a reply. Missing or malformed fields keep their defaults. `history` is the
+  // body of a reply to `status`.
+  static JobStatus of(const jobs::Fields& fields, std::string_view history = {});
   bool is_open() const { return state == "waiting" || state == "running"; }
   // Returns why there is no result: the last error, a cancellation, or a timeout for an open job.
   // Returns nullopt if the job is done.
@@ -60,6 +80,15 @@ struct Reply {
   // is not the daemon.
   static std::expected<Reply, agentlib::Failure> read(std::string_view text,
                                                       const sluice_caller* sender);
+};
+
+// The reply to `list`. Replies to `pause` and `resume` have the same form, without jobs.
+struct JobPage {
+  std::vector<JobStatus> jobs;
+  std::string next;  // This is the next request's `after`, or empty at the end.
+  std::vector<std::string> paused;
+
+  static std::expected<JobPage, agentlib::Failure> of(const Reply& reply);
 };
 
 struct Request {

@@ -1,11 +1,12 @@
 """The types of _agent.py. scripts/lint compares them with that module."""
 
-from collections.abc import AsyncGenerator, Callable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
 from os import PathLike
 from ssl import SSLContext
 from typing import Any, TypeVar, Union, overload
 
 from ._handlers import Input
+from ._job_protocol import JobStatus
 from ._jobs import Job
 from ._message import Message, Recipients
 from ._sync_handlers import Input as ThreadInput
@@ -53,6 +54,7 @@ class Agent:
                      conversation: object = ..., wait: float | None = ..., traceparent: str | None = ...,
                      tracestate: str | None = ...) -> Job: ...
     def job(self, id: str) -> Job: ...
+    def jobs(self, *, state: str | None = ..., to: str | None = ...) -> AsyncIterator[JobStatus]: ...
 
     async def want(self, *selectors: str, group: str | None = ..., timeout: float | None = ...) -> None: ...
     async def unwant(self, *selectors: str, group: str | None = ..., timeout: float | None = ...) -> None: ...

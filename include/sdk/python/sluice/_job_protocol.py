@@ -33,7 +33,9 @@ _OPEN = "waiting", "running"
 @dataclasses.dataclass(frozen=True)
 class JobStatus:
     """`state` is "waiting", "running", "done", "failed" or "cancelled". `due` is when a waiting job may run, and `ends`
-    when an open job fails, both as in time.time(). `error` is the last failure."""
+    when an open job fails, both as in time.time(). `error` is the last failure. Only status() and Agent.jobs()
+    return the `key`, the payload's `size`, the time when the job was `submitted`, and the `obstacle` for which it
+    waits."""
 
     id: str
     state: str
@@ -42,6 +44,10 @@ class JobStatus:
     due: float | None
     ends: float | None
     error: Error | None
+    key: str | None = None
+    size: int | None = None
+    submitted: float | None = None
+    obstacle: str | None = None
 
 
 @dataclasses.dataclass
@@ -57,15 +63,22 @@ class Answer:
             delivered = {"0": "no", "1": "yes"}.get(fields.get("delivered", "0"), "unknown")
             error = Error(fields.get("error", ""), _REASONS.get(fields["reason"], "system"), delivered,
                           code=int(fields.get("code", 0)))
-        due, ends = (float(fields.get(name, 0)) or None for name in ("due", "ends"))
+        due, ends, submitted = (float(fields.get(name, 0)) or None for name in ("due", "ends", "submitted"))
         return JobStatus(fields["id"], fields["state"], fields.get("to", ""), int(fields.get("attempt", 0)), due, ends,
-                         error)
+                         error, fields.get("key"), int(fields["size"]) if "size" in fields else None, submitted,
+                         fields.get("obstacle"))
+
+    def listed(self) -> list[JobStatus]:
+        return [Answer(dict(urllib.parse.parse_qsl(line.decode()))).status() for line in self.data.splitlines()]
+
+    def message(self) -> Message:
+        call = Call(0, 0, {"from": self.fields.get("from", ""), "type": int(self.fields.get("type", 0))}, 0)
+        return Message(Received(None, call, 0, memoryview(self.data)))
 
     def result(self) -> Message:
         state = self.fields["state"]
         if state == "done":
-            call = Call(0, 0, {"from": self.fields.get("from", ""), "type": int(self.fields.get("type", 0))}, 0)
-            return Message(Received(None, call, 0, memoryview(self.data)))
+            return self.message()
         if state in _OPEN:
             raise Error(f"no result within the time limit; the job is still {state}", "timeout", "unknown", True)
         if state == "cancelled":
@@ -83,14 +96,14 @@ class Operation:
                  wait: float | None = None, attempt: Message | None = None) -> None:
         if not (wait or 0) >= 0 or math.isnan(timeout or 0):
             raise Error("'timeout' must be a number, and 'wait' a number that is not negative")
-        self.op, self.data, self._attempt = op, data, attempt
+        self.op, self.fields, self.data, self._attempt = op, fields, data, attempt
         self.context: TraceContext | None = None
         given = {name: value for name, value in fields.items() if value is not None}
         self._has_random_key = op == "submit" and "key" not in given
         if self._has_random_key:
             given["key"] = os.urandom(16).hex()
         self._line = urllib.parse.urlencode({"op": op, **given}, safe="/")
-        self._is_persistent = op in ("result", "load", "save")
+        self._is_persistent = op in ("result", "load", "save", "retry_delay")
         now = time.monotonic()
         self._deadline = math.inf if timeout is None else now + timeout
         self._resend_until = self._deadline if self._is_persistent else min(self._deadline, now + (wait or _WAIT_S))
@@ -131,9 +144,12 @@ class Operation:
         delivered = "unknown" if self._may_have_arrived else "no"
         if is_down and self._attempt is not None and self._attempt.cancelled:
             raise Error("this attempt has ended", "cancelled", delivered) from None
+        self._pause = min(2 * self._pause, 1)
+        # Too many calls wait for results. The call at the deadline does not wait, so it is accepted.
+        if self.op == "result" and code == _LIMIT and left > 0:
+            return min(self._pause, left)
         # The last call needs some time too, or its timeout would hide the cause.
         if is_down and (self._is_persistent or code != _STORE_FAILING) and left > 0.2:
-            self._pause = min(2 * self._pause, 1)
             return min(self._pause, left / 2)
         text = str(error)
         if error.reason == "unreachable":
@@ -150,6 +166,12 @@ def whole_bytes(payload: Any, what: str, max_mib: int) -> bytes:
     if len(data) > max_mib << 20:
         raise Error(f"{what} can be at most {max_mib} MiB long", "too large")
     return data
+
+
+def retry_delay_text(seconds: float) -> str:
+    if not isinstance(seconds, (int, float)) or not 0 <= seconds <= 30 * 86400:
+        raise Error("the retry delay must be a number of seconds from 0 to 2592000 (30 days)")
+    return f"{seconds:.3f}"
 
 
 def _conversation_key(conversation: Any) -> int:

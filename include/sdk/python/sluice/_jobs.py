@@ -6,10 +6,10 @@ import asyncio
 import itertools
 import time
 import weakref
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable, Iterator
 from typing import Any
 
-from ._job_protocol import Answer, JobStatus, Operation, whole_bytes
+from ._job_protocol import Answer, JobStatus, Operation, retry_delay_text, whole_bytes
 from ._message import Error, Message, closed, log
 
 _saves = itertools.count(1)  # These numbers order the checkpoints of each attempt.
@@ -44,6 +44,21 @@ class JobClient:
             time.sleep(pause)
             self._check_open()
 
+    async def each(self, state: str | None, to: str | None) -> AsyncIterator[JobStatus]:
+        after: str | None = "0"
+        while after:
+            page = await self.perform(Operation("list", {"state": state, "to": to, "after": after}))
+            for status in page.listed():
+                yield status
+            after = page.fields.get("next")
+
+    def each_sync(self, state: str | None, to: str | None) -> Iterator[JobStatus]:
+        after: str | None = "0"
+        while after:
+            page = self.perform_sync(Operation("list", {"state": state, "to": to, "after": after}))
+            yield from page.listed()
+            after = page.fields.get("next")
+
     def _check_open(self) -> None:
         """The reason "closed" can come from a stopping gateway, or from the agent itself."""
         link = self._agent._link_if_open()
@@ -52,10 +67,12 @@ class JobClient:
         link.check()
 
     def _noted(self, answer: Answer) -> Answer:
-        """Warns once for each pass, which is known by the time when it ends its jobs."""
-        if "warning" in answer.fields and (end := round(answer.status().ends or 0)) not in (0, self._warned_end):
-            self._warned_end = end
-            log.warning("%s", answer.fields["warning"])
+        """Warns of each job that will not run, and once for each pass, which is known by its expiry time."""
+        if "warning" in answer.fields:
+            end = round(answer.status().ends or 0)
+            if end == 0 or end != self._warned_end:
+                log.warning("%s", answer.fields["warning"])
+            self._warned_end = end or self._warned_end
         return answer
 
 
@@ -79,6 +96,10 @@ class Job(_Handle):
     async def status(self) -> JobStatus:
         return (await self._client.perform(Operation("status", {"id": self.id}))).status()
 
+    async def payload(self) -> Message:
+        """Returns what was submitted. A job that is done no longer has its payload."""
+        return (await self._client.perform(Operation("payload", {"id": self.id}))).message()
+
     async def cancel(self) -> JobStatus:
         """Cancels the job and its running attempt. A job that has ended stays as it is."""
         return (await self._client.perform(Operation("cancel", {"id": self.id}))).status()
@@ -96,6 +117,9 @@ class SyncJob(_Handle):
 
     def status(self) -> JobStatus:
         return self._client.perform_sync(Operation("status", {"id": self.id})).status()
+
+    def payload(self) -> Message:
+        return self._client.perform_sync(Operation("payload", {"id": self.id})).message()
 
     def cancel(self) -> JobStatus:
         return self._client.perform_sync(Operation("cancel", {"id": self.id})).status()
@@ -119,6 +143,10 @@ class _Attempt:
         data = whole_bytes(checkpoint, "a checkpoint", 1)
         return self._perform(Operation("save", {**self._fields, "number": next(_saves)}, data, attempt=self._message))
 
+    def _set_retry_delay(self, seconds: float) -> Any:
+        fields = {**self._fields, "delay": retry_delay_text(seconds)}
+        return self._perform(Operation("retry_delay", fields, attempt=self._message))
+
 
 class JobAttempt(_Attempt):
     """The job that a handler works on. `attempt` counts from 1. Trust it only as far as the message's caller."""
@@ -131,6 +159,10 @@ class JobAttempt(_Attempt):
         """Replaces the checkpoint, which is encoded like a payload, and returns when it is on disk."""
         await self._save(checkpoint)
 
+    async def set_retry_delay(self, seconds: float) -> None:
+        """If this attempt fails, the next one starts after this delay instead of the usual backoff."""
+        await self._set_retry_delay(seconds)
+
 
 class SyncJobAttempt(_Attempt):
     """Like sluice.JobAttempt, for handlers in threads."""
@@ -140,3 +172,6 @@ class SyncJobAttempt(_Attempt):
 
     def save(self, checkpoint: object) -> None:
         self._save(checkpoint)
+
+    def set_retry_delay(self, seconds: float) -> None:
+        self._set_retry_delay(seconds)

@@ -12,7 +12,7 @@ from ._handler_table import Handler, HandlerTable
 from ._job_protocol import Answer, Operation
 from ._jobs import SyncJobAttempt
 from ._message import (EVENT_MESSAGE, EVENT_ROUTER, EVENT_WARNING, LAST, PART, WHOLE, Error, Incoming, Message, closed,
-                       encode, failure_of, has_parts, log, note_failure, note_router, parts_of)
+                       encode, has_parts, log, note_failure, note_router, parts_of, refusal_of)
 from ._options import Handling, handling
 from ._sync_link import WAIT_MS, SharedLink
 from ._threads import Threads
@@ -64,7 +64,7 @@ def answer(link: Any, function: Any, message: Message, write: Callable[[Any, Any
                 step.abandoned()
     except Exception as exception:
         note_failure(message, exception)
-        link.refuse(message, *failure_of(exception))
+        link.refuse(message, *refusal_of(message, exception))
     except BaseException:
         link.refuse(message, "the handler was interrupted")
         raise

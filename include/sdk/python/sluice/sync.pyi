@@ -1,10 +1,11 @@
 """The types of sync.py. scripts/lint compares them with that module."""
 
-from collections.abc import Callable, Generator, Iterable, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from os import PathLike
 from ssl import SSLContext
 from typing import TypeVar, Union, overload
 
+from ._job_protocol import JobStatus
 from ._jobs import SyncJob, SyncJobAttempt
 from ._message import Message, Recipients
 from ._sync_handlers import Input as Input
@@ -58,6 +59,7 @@ class Agent:
                lifetime: float | None = ..., priority: int | None = ..., type: int = ..., conversation: object = ...,
                wait: float | None = ..., traceparent: str | None = ..., tracestate: str | None = ...) -> Job: ...
     def job(self, id: str) -> Job: ...
+    def jobs(self, *, state: str | None = ..., to: str | None = ...) -> Iterator[JobStatus]: ...
 
     def want(self, *selectors: str, group: str | None = ..., timeout: float | None = ...) -> None: ...
     def unwant(self, *selectors: str, group: str | None = ..., timeout: float | None = ...) -> None: ...

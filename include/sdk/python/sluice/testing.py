@@ -42,11 +42,12 @@ class _Made(Received):
 class Request(Incoming):
     """A message that is made by hand. `for` and `async for` yield its parts, beginning with itself."""
 
-    __slots__ = ("_further", "_interrupt", "_is_sync", "checkpoint")
+    __slots__ = ("_further", "_interrupt", "_is_sync", "checkpoint", "retry_delay")
     _further: list[Message]
     _interrupt: Callable[[], Any] | None
     _is_sync: bool
     checkpoint: bytes | None  # This is what the job's handler has saved last.
+    retry_delay: float | None  # The job's handler has chosen this delay.
 
     @property
     def job(self) -> Any:
@@ -62,6 +63,8 @@ class Request(Incoming):
             raise Error("this attempt has ended", "cancelled")
         if operation.op == "save":
             self.checkpoint = operation.data
+        if operation.op == "retry_delay":
+            self.retry_delay = float(operation.fields["delay"])
         return Answer({}) if self.checkpoint is None else Answer({"found": "1"}, self.checkpoint)
 
     def cancel(self) -> None:
@@ -145,6 +148,7 @@ def message(payload: Any = b"", *, capability: str | None = None, sender: str = 
     request._further = [Message(_Made(call, part)) for part in further]
     request._interrupt = None
     request._is_sync = False
+    request.retry_delay = None
     request.checkpoint = None if checkpoint is None else bytes(encode(checkpoint))
     request._message.context = parse_context(traceparent, tracestate)
     if further:

@@ -7,7 +7,8 @@ import {State} from './departure.js';
 import {SluiceError, withoutPasses} from './error.js';
 import {Kind, errorOf, type Frame} from './frames.js';
 import {Gateways} from './gateways.js';
-import {Job, JobClient, type JobOptions} from './jobs.js';
+import type {JobStatus} from './job-protocol.js';
+import {Job, JobClient, type JobFilter, type JobOptions} from './jobs.js';
 import {Message} from './message.js';
 import type {Options} from './options.js';
 import type {Payload} from './payload.js';
@@ -138,6 +139,11 @@ export class Agent {
   /** Refers to a job that any replica of this service has submitted. */
   job(id: string): Job {
     return new Job(this.#jobs, id);
+  }
+
+  /** Iterates over the stored jobs of this service, oldest first. */
+  jobs(filter: JobFilter = {}): AsyncGenerator<JobStatus, void> {
+    return this.#jobs.each(filter);
   }
 
   /**

@@ -13,6 +13,7 @@ const KNOWN = {
   'submit()': ['key', 'delayMs', 'attempts', 'attemptTimeoutMs', 'lifetimeMs', 'timeoutMs', 'waitMs', 'signal',
     'conversation', 'type', 'priority', 'parent', 'traceparent', 'tracestate'],
   'result()': ['timeoutMs', 'signal'],
+  'jobs()': ['state', 'to'],
   'serve()': ['parallel', 'parts', 'callers'],
   'publish/subscribe': ['timeoutMs'],
   'want()': ['timeoutMs', 'group'],

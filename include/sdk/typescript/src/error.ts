@@ -41,13 +41,15 @@ export class HandlerError extends Error {
 }
 
 /** @internal What the caller gets when a handler has thrown this. */
-export function refusalOf(thrown: unknown): SluiceError {
-  let text = textOf(thrown);
+export function refusalOf(thrown: unknown, isJob: boolean, isMasked = false): SluiceError {
+  let text = isMasked ? 'internal error' : textOf(thrown);
   const {read} = new TextEncoder().encodeInto(text, new Uint8Array(MOST_TEXT_BYTES));
   if (read < text.length) {
     text = `${text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(MOST_TEXT_BYTES - 3)).read)}...`;
   }
-  return new SluiceError(text, 'refused', 'yes', false, thrown instanceof HandlerError ? thrown.code : 0);
+  // Code 413 ends a job whose result or checkpoint is too large, which no further attempt fixes.
+  const code = isJob && thrown instanceof SluiceError && thrown.reason === 'too large' ? 413 : 0;
+  return new SluiceError(text, 'refused', 'yes', false, thrown instanceof HandlerError ? thrown.code : code);
 }
 
 export function textOf(thrown: unknown): string {

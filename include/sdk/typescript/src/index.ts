@@ -16,7 +16,7 @@ export type {Caller} from './callers.js';
 export {HandlerError, SluiceError, type Delivered, type Reason} from './error.js';
 export type {JobAttempt} from './job-attempt.js';
 export type {JobStatus} from './job-protocol.js';
-export type {Job, JobOptions, ResultOptions} from './jobs.js';
+export type {Job, JobFilter, JobOptions, ResultOptions} from './jobs.js';
 export {Message} from './message.js';
 export type {Options} from './options.js';
 export type {Payload} from './payload.js';

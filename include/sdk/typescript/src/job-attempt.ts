@@ -11,4 +11,6 @@ export interface JobAttempt {
   load(): Promise<Message | undefined>;
   /** Replaces the checkpoint, which is encoded like a payload, and returns when it is on disk. */
   save(checkpoint: Payload): Promise<void>;
+  /** If this attempt fails, the next one starts after this delay instead of the usual backoff. */
+  setRetryDelay(delayMs: number): Promise<void>;
 }

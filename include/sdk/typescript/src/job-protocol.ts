@@ -16,6 +16,13 @@ export interface JobStatus {
   ends: Date | undefined;
   /** The last failure. */
   error: SluiceError | undefined;
+  /** Only status() and Agent.jobs() return this field and the following ones. */
+  key?: string;
+  /** The number of bytes in the payload. */
+  size?: number;
+  submitted?: Date;
+  /** Why the job waits. */
+  obstacle?: string;
 }
 
 const WAIT_MS = 20_000;
@@ -42,6 +49,12 @@ export function wholeBytes(payload: Payload, what: string, maxMib: number): Uint
   const data = bytesOf(payload);
   if (data.length > maxMib << 20) throw new SluiceError(`${what} can be at most ${maxMib} MiB long`, 'too large');
   return data;
+}
+
+/** @internal */
+export function retryDelayText(delayMs: number): string | undefined {
+  if (typeof delayMs === 'number' && delayMs >= 0 && delayMs <= 30 * 86_400_000) return seconds(delayMs);
+  throw new SluiceError('the retry delay must be a number of milliseconds from 0 to 30 days');
 }
 
 /** @internal Computes the C library's sluice_conversation(). */
@@ -116,8 +129,21 @@ export class Answer {
     const time = (name: string) => number(name) ? new Date(Math.round(number(name) * 1000)) : undefined;
     const error = number('reason') ? new SluiceError(this.text('error'), REASONS[number('reason')] ?? 'system',
       DELIVERED[number('delivered')] ?? 'unknown', false, number('code')) : undefined;
-    return {id: this.text('id'), state: this.text('state') as JobStatus['state'], to: this.text('to'),
-      attempt: number('attempt'), due: time('due'), ends: time('ends'), error};
+    const status: JobStatus = {id: this.text('id'), state: this.text('state') as JobStatus['state'],
+      to: this.text('to'), attempt: number('attempt'), due: time('due'), ends: time('ends'), error};
+    if (this.text('key')) status.key = this.text('key');
+    if (this.text('size')) status.size = number('size');
+    if (this.text('submitted')) status.submitted = time('submitted');
+    if (this.text('obstacle')) status.obstacle = this.text('obstacle');
+    return status;
+  }
+
+  * listed(): Generator<JobStatus, void> {
+    for (let rest = this.data; rest.length !== 0;) {
+      const line = new Answer(rest, undefined, true);
+      yield line.status();
+      rest = line.data;
+    }
   }
 
   result(): Message {
@@ -153,7 +179,7 @@ export class JobOperation {
       this.#payload.set(data, encoder.encodeInto(`${this.#line}\n`, this.#payload).written);
     }
     const now = performance.now();
-    this.#isPersistent = op === 'result' || op === 'load' || op === 'save';
+    this.#isPersistent = ['result', 'load', 'save', 'retry_delay'].includes(op);
     this.#deadline = now + (limits.timeoutMs ?? Infinity);
     this.#resendUntil = Math.min(this.#deadline, this.#isPersistent ? Infinity : now + (limits.waitMs || WAIT_MS));
   }
@@ -176,9 +202,11 @@ export class JobOperation {
     const leftMs = this.#resendUntil - performance.now();
     const isDown = code ? code === RESEND || code === STORE_FAILING : OUTAGES.includes(reason);
     this.#mayHaveArrived ||= (isDown || !code) && delivered !== 'no';
+    this.#pauseMs = Math.min(2 * this.#pauseMs, 1000);
+    // Too many calls wait for results. The call at the deadline does not wait, so it is accepted.
+    if (this.op === 'result' && code === LIMIT && leftMs > 0) return Math.min(this.#pauseMs, leftMs);
     // The last call needs some time too, or its timeout would hide the cause.
     if (isDown && (this.#isPersistent || code !== STORE_FAILING) && leftMs > 200) {
-      this.#pauseMs = Math.min(2 * this.#pauseMs, 1000);
       return Math.min(this.#pauseMs, leftMs / 2);
     }
     const text = reason !== 'unreachable' ? message : 'sluice-jobs is unreachable; check `sluice status` on a ' +

@@ -4,7 +4,9 @@ import {Input} from './call.js';
 import {SluiceError} from './error.js';
 import {Kind, MOST_PAYLOAD, type Fields} from './frames.js';
 import type {JobAttempt} from './job-attempt.js';
-import {Answer, JobOperation, conversationKey, seconds, wholeBytes, type JobStatus} from './job-protocol.js';
+import {
+  Answer, JobOperation, conversationKey, retryDelayText, seconds, wholeBytes, type JobStatus,
+} from './job-protocol.js';
 import {Message} from './message.js';
 import type {Payload} from './payload.js';
 
@@ -31,6 +33,12 @@ export interface JobOptions extends ResultOptions,
   waitMs?: number;
 }
 
+export interface JobFilter {
+  state?: JobStatus['state'];
+  /** A destination, such as '@report/build'. */
+  to?: string;
+}
+
 /** Refers to a stored job, which continues without this object. */
 export class Job {
   readonly id: string;
@@ -51,6 +59,12 @@ export class Job {
 
   status(): Promise<JobStatus> {
     return this.#ask('status');
+  }
+
+  /** Returns what was submitted. A job that is done no longer has its payload. */
+  async payload(): Promise<Message> {
+    const answer = await this.#client.perform(new JobOperation('payload', {id: this.id}), {});
+    return new Message(answer.data, {type: Number(answer.text('type'))});
   }
 
   /** Cancels the job and its running attempt. A job that has ended stays as it is. */
@@ -90,6 +104,15 @@ export class JobClient {
     return new Job(this, (await this.perform(operation, options, to)).text('id'));
   }
 
+  async* each(filter: JobFilter): AsyncGenerator<JobStatus, void> {
+    this.asking.reporter.checkOptions('jobs()', filter);
+    for (let after = '0'; after;) {
+      const page = await this.perform(new JobOperation('list', {state: filter.state, to: filter.to, after}), {});
+      yield* page.listed();
+      after = page.text('next');
+    }
+  }
+
   attemptOf(parent: Input, {id, attempt, token}: NonNullable<Fields['job']>): JobAttempt {
     const ask = (operation: JobOperation) => {
       if (Input.callOf(parent).hasEnded) throw new SluiceError('this attempt has ended', 'cancelled');
@@ -106,6 +129,9 @@ export class JobClient {
       save: async (checkpoint) => {
         const data = wholeBytes(checkpoint, 'a checkpoint', 1);
         await ask(new JobOperation('save', {id, token, number: ++this.#serial}, {}, data));
+      },
+      setRetryDelay: async (delayMs) => {
+        await ask(new JobOperation('retry_delay', {id, token, delay: retryDelayText(delayMs)}));
       },
     };
   }
@@ -129,13 +155,12 @@ export class JobClient {
     }
   }
 
-  /** Warns once for each pass, which is known by the time when it ends its jobs. */
+  /** Warns of each job that will not run, and once for each pass, which is known by its expiry time. */
   #noted(answer: Answer): Answer {
-    const end = answer.text('warning') ? Math.round(Number(answer.text('ends'))) : 0;
-    if (end && end !== this.#warnedEnd) {
-      this.#warnedEnd = end;
-      this.asking.reporter.warn(answer.text('warning'));
-    }
+    if (!answer.text('warning')) return answer;
+    const end = Math.round(Number(answer.text('ends')));
+    if (end === 0 || end !== this.#warnedEnd) this.asking.reporter.warn(answer.text('warning'));
+    this.#warnedEnd = end || this.#warnedEnd;
     return answer;
   }
 }

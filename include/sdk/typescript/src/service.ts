@@ -281,7 +281,7 @@ export class Service {
     const isExpected = error instanceof HandlerError;
     const detail = masksErrors ? `: ${textOf(error)}` : ''; // not every log shows the cause
     if (!isExpected) this.reporter.warn(`the handler of ${addressed(capability)} has failed${detail}`, error);
-    call.refuse(refusalOf(masksErrors && !isExpected ? 'internal error' : error));
+    call.refuse(refusalOf(error, call.job !== undefined, masksErrors && !isExpected));
   }
 
   #end(call: Call, served: Served): void {

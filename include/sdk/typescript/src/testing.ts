@@ -6,7 +6,7 @@ import {Call, Input, NORMAL_PRIORITY} from './call.js';
 import {HandlerError, SluiceError, refusalOf} from './error.js';
 import {EMPTY, Kind, type Fields} from './frames.js';
 import type {JobAttempt} from './job-attempt.js';
-import {wholeBytes} from './job-protocol.js';
+import {retryDelayText, wholeBytes} from './job-protocol.js';
 import {Message} from './message.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import {answer, type Handler} from './service.js';
@@ -73,7 +73,7 @@ function jobIn({job: id, attempt = 1, checkpoint, signal}: MessageOptions): JobA
   return {id, attempt, load: async () => saved, async save(payload) {
     if (signal?.aborted) throw new SluiceError('this attempt has ended', 'cancelled');
     saved = copy(payload);
-  }};
+  }, setRetryDelay: async (delayMs) => void retryDelayText(delayMs)};
 }
 
 /** Makes a request. An iterator gives a message in parts, as a handler with `parts: true` gets it. */
@@ -119,7 +119,7 @@ export async function handle(handler: Handler, input: Input): Promise<Reply> {
     await answer(handler, input, call);
   } catch (error) {
     if (!call.failure && !(error instanceof HandlerError)) console.warn('sluice: the handler has failed', error);
-    call.fail(refusalOf(error));
+    call.fail(refusalOf(error, call.job !== undefined));
   }
   return new Reply(written, call.failure?.error as SluiceError | undefined);
 }

@@ -105,7 +105,8 @@ TEST(JobClient, MapsCodesAndResendsOnlyInAnOutage) {
   for (const Row& row :
        {Row{400, SLUICE_INVALID}, Row{403, SLUICE_DENIED}, Row{404, SLUICE_REFUSED},
         Row{409, SLUICE_REFUSED}, Row{413, SLUICE_TOO_LARGE}, Row{422, SLUICE_INVALID},
-        Row{429, SLUICE_BUSY}, Row{503, SLUICE_BUSY, 20, 60}, Row{507, SLUICE_BUSY, 0, 60}}) {
+        Row{429, SLUICE_BUSY, 0, 60}, Row{503, SLUICE_BUSY, 20, 60},
+        Row{507, SLUICE_BUSY, 0, 60}}) {
     SCOPED_TRACE(row.code);
     const auto [error, seconds] =
         give_up({.op = "submit", .fields = {{"key", "k"}}}, rejection(row.code));

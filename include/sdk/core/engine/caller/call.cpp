@@ -10,7 +10,7 @@ std::uint32_t Call::left_ms(std::uint64_t now_ns) const noexcept {
   if (deadline_ns == kNever) return 0;
   // Rounds up, so that the other agent does not give up a request that is still awaited.
   const std::uint64_t ms = (deadline_ns - std::min(deadline_ns, now_ns) + kNsPerMs - 1) / kNsPerMs;
-  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(ms, 1, UINT32_MAX));
+  return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(ms, 1, options.max_left_ms));
 }
 
 CallProgress Call::progress() const noexcept {

@@ -90,6 +90,9 @@ struct CallOptions {
   std::uint16_t type = 0;   // the program's own message type
   // When the call fails, or a call to all replicas stops collecting.
   std::uint64_t deadline_ns = kNever;
+  // With a deadline, the receiver is told that it has at most this long. The owner of the call
+  // enforces that limit itself.
+  std::uint32_t max_left_ms = UINT32_MAX;
   std::uint64_t conversation = 0;  // If not 0, this is the routing key that selects the replica.
   void* user = nullptr;            // is returned in the call's events
   bool own = false;        // The events go to the library's queue; see Engine::take_event().
