@@ -1,6 +1,7 @@
 // The life of an attempt: its offer, its acceptance, its checkpoints and its outcome.
 #include <algorithm>
 #include <vector>
+#include "controlplane/jobs/broker/history.hpp"
 #include "controlplane/jobs/broker/scheduler.hpp"
 #include "sluice/agent/job_protocol.hpp"
 
@@ -11,6 +12,15 @@ bool is_final(const Failure& failure) noexcept {
   return failure.reason == SLUICE_DENIED || failure.reason == SLUICE_INVALID ||
          failure.reason == SLUICE_TOO_LARGE ||
          (failure.code / 100 == 4 && failure.code != 408 && failure.code != 429);
+}
+
+// A worker starts counting attempt_timeout slightly before the daemon does. If a nested call
+// inherits that deadline, the handler's error can therefore arrive just before the timer expires.
+bool is_timeout(const OpenJob& job, const Failure& failure, std::int64_t now_ms) {
+  constexpr std::int64_t kLeadMs = 100;
+  if (job.header.state != State::kRunning || failure.code != 0 || is_final(failure)) return false;
+  const std::int64_t timeout_ms = job.body->terms.attempt_timeout_ms();
+  return timeout_ms != 0 && now_ms + kLeadMs >= job.body->attempt.started_ms() + timeout_ms;
 }
 
 // A job that meets one shutdown after another may be their cause.
@@ -63,6 +73,7 @@ void Scheduler::set_memory(Attempt& attempt, std::int64_t bytes) {
 }
 
 void Scheduler::send(OpenJob& job) {
+  job.body->attempt.set_number(job.header.attempts + 1U);
   const JobOption option{
       .attempt = Big32(job.header.attempts + 1U), .token = Big64(job.token), .id = job.header.id};
   transport_.start(job.lane->key, *job.body, option,
@@ -81,6 +92,8 @@ void Scheduler::end_attempt(OpenJob& job) {
 
 // Ends an attempt without counting it.
 void Scheduler::requeue(OpenJob& job) {
+  if (job.body && job.body->attempt.has_retry_delay_ms())
+    job.header.due_ms = now_ms() + job.body->attempt.retry_delay_ms();
   end_attempt(job);
   if (Header next = job.header; std::exchange(next.state, State::kWaiting) == State::kRunning)
     ledger_.update(job.lane->key, job.header, next, {});
@@ -108,6 +121,8 @@ void Scheduler::accepted(std::uint64_t token) {
   job.lane->obstacle.clear();
   enqueue(*job.lane);
   ledger_.mark_running(job.lane->key, job.header);
+  job.body->attempt.set_worker(transport_.worker_name(token));
+  job.body->attempt.set_started_ms(now_ms());
   if (const std::int64_t timeout_ms = job.body->terms.attempt_timeout_ms(); timeout_ms != 0)
     set_timer(job, now_ms() + timeout_ms);
 }
@@ -160,12 +175,14 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
     ++done.attempts;
     done.data_bytes = static_cast<std::uint32_t>(outcome->data().size());
     done.checkpoint_bytes = 0;
+    const Terms terms = std::move(record_attempt(*job.body, now_ms(), nullptr));
     forget(job);
-    return ledger_.update(lane.key, stored, done,
-                          {.kind = Kind::kResult, .data = outcome->SerializeAsString()});
+    return ledger_.update(
+        lane.key, stored, done,
+        {.terms = &terms, .kind = Kind::kResult, .data = outcome->SerializeAsString()});
   }
   const Failure& failure = outcome.error();
-  if (now_ms() >= job.ends_ms) return on_timer(job);
+  if (now_ms() >= job.ends_ms || is_timeout(job, failure, now_ms())) return on_timer(job);
   if (now_ms() >= attempt->second.ends_ms || grant_free_retry(job, failure)) {
     lane.paused_until_ms = now_ms() + 50;  // A worker may return every job at once.
     review_ms_ = std::min(review_ms_, lane.paused_until_ms);
@@ -196,6 +213,8 @@ void Scheduler::count_failure(OpenJob& job, const Failure& failure) {
   const std::int64_t backoff_ms = std::min(1000 << std::min<int>(next.attempts++, 10), 600'000);
   next.due_ms = now_ms() + backoff_ms +
                 std::uniform_int_distribution(-backoff_ms / 4, std::int64_t{0})(random_);
+  if (job.body->attempt.has_retry_delay_ms())
+    next.due_ms = now_ms() + job.body->attempt.retry_delay_ms();
   if (failure.reason == SLUICE_LOST_CONTACT || failure.reason == SLUICE_RESTARTED) {
     if (++next.losses >= OpenJob::kSuspectLosses) job.lane->isolate_suspects();
     // Another suspect may have crashed the worker, which must not cost this job its last attempt.
@@ -206,8 +225,9 @@ void Scheduler::count_failure(OpenJob& job, const Failure& failure) {
   const bool is_last = is_final(failure) || next.attempts >= job.body->terms.attempts() ||
                        next.due_ms >= job.ends_ms;
   next.state = is_last ? State::kFailed : State::kWaiting;
+  const Terms terms = record_attempt(*job.body, now_ms(), &failure);
   end_attempt(job);
-  ledger_.update(job.lane->key, job.header, next, {.error = &failure});
+  ledger_.update(job.lane->key, job.header, next, {.terms = &terms, .error = &failure});
   is_last ? forget(job) : enqueue(job);
 }
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include "controlplane/jobs/broker/history.hpp"
 
 namespace sluice::jobs {
 
@@ -9,14 +10,9 @@ Parts Ledger::encrypt(const LaneKey& lane, const Id& id, const Content& content)
   Parts parts;
   if (content.terms != nullptr)
     parts.terms = vault_.encrypt(id, lane, Kind::kTerms, content.terms->SerializeAsString());
-  if (content.error != nullptr) {
-    StoredError error;
-    error.set_reason(content.error->reason);
-    error.set_delivered(content.error->delivered);
-    error.set_code(content.error->code);
-    error.set_text(content.error->text);
-    parts.error = vault_.encrypt(id, lane, Kind::kError, error.SerializeAsString());
-  }
+  if (content.error != nullptr)
+    parts.error =
+        vault_.encrypt(id, lane, Kind::kError, stored_error(*content.error).SerializeAsString());
   if (content.kind) {
     parts.kind = *content.kind;
     parts.data = vault_.encrypt(id, lane, parts.kind, content.data);
@@ -52,10 +48,10 @@ void Ledger::update(const LaneKey& lane, Header& job, Header next, const Content
   if (!job.is_open()) on_end_(job.id);
 }
 
-void Ledger::fail(const LaneKey& lane, Header& job, const Failure& failure) {
+void Ledger::fail(const LaneKey& lane, Header& job, const Failure& failure, const Terms* terms) {
   Header next = job;
   next.state = failure.reason == SLUICE_CANCELLED ? State::kCancelled : State::kFailed;
-  update(lane, job, next, {.error = &failure});
+  update(lane, job, next, {.terms = terms, .error = &failure});
 }
 
 void Ledger::revert(const DatabaseQueue::Discarded& job) {
@@ -84,6 +80,17 @@ void Ledger::erase(const LaneKey& lane, const Header& job, DatabaseQueue::OnComm
   usage_.count(lane, job, -1);
   database_queue_.write({RowChange::kErase, {.header = job}}, std::move(on_commit));
   if (job.is_open()) on_end_(job.id);
+}
+
+void Ledger::store_pauses(std::uint16_t tenant, const StoredPauses& pauses,
+                          DatabaseQueue::OnCommit on_commit) {
+  RowChange change{RowChange::kErase, {.header = {.seq = pauses_seq(tenant)}}};
+  if (!pauses.destinations().empty()) {
+    change.action = RowChange::kUpdate;
+    change.row.parts = encrypt({.tenant = tenant}, Id(),
+                               {.kind = Kind::kPauses, .data = pauses.SerializeAsString()});
+  }
+  database_queue_.write(std::move(change), std::move(on_commit));
 }
 
 }  // namespace sluice::jobs

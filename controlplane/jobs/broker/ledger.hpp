@@ -47,11 +47,14 @@ class Ledger {
   void update(const LaneKey& lane, Header& job, Header next, const Content& content,
               DatabaseQueue::OnCommit on_commit = {});
   // Ends the job with this failure. The reason SLUICE_CANCELLED makes it a cancelled job.
-  void fail(const LaneKey& lane, Header& job, const Failure& failure);
+  void fail(const LaneKey& lane, Header& job, const Failure& failure, const Terms* terms = nullptr);
   void mark_running(const LaneKey& lane, Header& job);
   void erase(const LaneKey& lane, const Header& job, DatabaseQueue::OnCommit on_commit = {});
   // Undoes the changes that the database could not store, and ends their job.
   void revert(const DatabaseQueue::Discarded& job);
+  // Replaces the tenant's paused destinations.
+  void store_pauses(std::uint16_t tenant, const StoredPauses& pauses,
+                    DatabaseQueue::OnCommit on_commit);
   // The observer is called when an open job ends, before that is committed.
   void observe_ends(std::function<void(const Id&)> observer) { on_end_ = std::move(observer); }
 
@@ -64,6 +67,9 @@ class Ledger {
   }
   std::optional<StoredResult> result_of(const JobRow& row) {
     return parse<StoredResult>(row, Kind::kResult, row.parts.data);
+  }
+  std::optional<StoredPauses> pauses_of(const JobRow& row) {
+    return parse<StoredPauses>(row, Kind::kPauses, row.parts.data);
   }
   std::optional<std::string> data_of(const JobRow& row) {
     return vault_.decrypt(row.header.id, row.lane, row.parts.kind, row.parts.data);

@@ -107,6 +107,13 @@ void read_fields(FieldReader& fields, JobRequest& request) {
     if (fields.has("state"))
       request.state = static_cast<State>(fields.choice("state", kStateNames));
     request.after = fields.number<std::int64_t>("after", 0, INT64_MAX, 0);
+    request.limit =
+        fields.number<std::int64_t>("limit", 1, JobRequest::kMaxListed, JobRequest::kMaxListed);
+    request.checks_passes = fields.number("check_passes", 0, 1, 0) == 1;
+    return;
+  }
+  if (operation == JobRequest::kPause || operation == JobRequest::kResume) {
+    request.to = read_destination(fields);
     return;
   }
   const auto id = parse_id(fields.text("id"));
@@ -114,7 +121,11 @@ void read_fields(FieldReader& fields, JobRequest& request) {
   request.id = id.value_or(Id());
   if (operation == JobRequest::kResult)
     request.wait_ms = std::min<std::int64_t>(fields.duration_ms("wait"), kLongestPollMs);
-  if (operation == JobRequest::kLoad || operation == JobRequest::kSave)
+  if (operation == JobRequest::kRetryDelay) {
+    if (!fields.has("delay")) fields.reject("'delay' is missing");
+    request.delay_ms = fields.duration_ms("delay");
+  }
+  if (request.is_from_worker())
     request.token = fields.number<std::uint64_t>("token", 0, UINT64_MAX, 0);
   if (operation == JobRequest::kSave)
     request.number = fields.number<std::uint64_t>("number", 0, UINT64_MAX, 0);
@@ -123,8 +134,9 @@ void read_fields(FieldReader& fields, JobRequest& request) {
 }  // namespace
 
 std::expected<JobRequest, Rejection> parse_request(std::string_view message) {
-  constexpr std::array<std::string_view, 9> kOperations = {
-      "submit", "status", "result", "cancel", "retry", "delete", "list", "load", "save"};
+  constexpr std::array<std::string_view, 13> kOperations = {
+      "submit", "status", "result",      "cancel",  "retry", "delete", "list",
+      "load",   "save",   "retry_delay", "payload", "pause", "resume"};
   const auto reject = [](Code code, std::string text) {
     return std::unexpected(Rejection{code, std::move(text)});
   };

@@ -27,21 +27,31 @@ struct JobRequest {
     kRetry,
     kDelete,
     kList,
-    kLoad,  // A worker reads its job's checkpoint.
-    // A worker stores a checkpoint.
-    kSave
+    kLoad,        // A worker reads its job's checkpoint.
+    kSave,        // A worker stores a checkpoint.
+    kRetryDelay,  // A worker chooses the delay that follows if its attempt fails.
+    kPayload,
+    kPause,
+    kResume
   };
+  static constexpr std::int64_t kMaxListed = 500;
+
+  bool is_from_worker() const noexcept {
+    return operation == kLoad || operation == kSave || operation == kRetryDelay;
+  }
 
   Operation operation = kStatus;
-  Id id;            // This is the job's id. kSubmit and kList do not send one.
-  std::string to;   // This is the canonical destination of kSubmit, or the filter of kList.
+  Id id;            // This is the job's id, if the operation names a job.
+  std::string to;   // This is the canonical destination, or the filter of kList.
   std::string key;  // This is the idempotency key of kSubmit.
   Terms terms;      // The parser sets only the submitter's options, such as attempts and priority.
-  std::int64_t delay_ms = 0;   // kSubmit delays the first attempt by this time.
+  std::int64_t delay_ms = 0;   // kSubmit and kRetryDelay delay an attempt by this time.
   std::int64_t wait_ms = 0;    // kResult waits this long for the job to end.
   std::int64_t after = 0;      // kList continues after this sequence number.
   std::optional<State> state;  // kList returns only the jobs in this state.
-  std::uint64_t token = 0;     // The token identifies the attempt in kLoad and kSave.
+  std::int64_t limit = 0;      // kList returns at most this many jobs.
+  bool checks_passes = false;  // kList says which jobs came from a revoked pass.
+  std::uint64_t token = 0;     // The token identifies the attempt of a worker.
   std::uint64_t number = 0;    // This number orders an attempt's checkpoints, unless it is 0.
   std::string_view bytes;      // The payload or checkpoint points into the parsed message.
 };

@@ -1,6 +1,7 @@
 #include "controlplane/jobs/broker/scheduler.hpp"
 
 #include <algorithm>
+#include "controlplane/jobs/broker/history.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::jobs {
@@ -102,8 +103,10 @@ void Scheduler::fail(OpenJob& job, Failure failure) {
   // An attempt that was interrupted by a restart leaves no record, so any job may have run.
   failure.delivered =
       job.header.state == State::kRunning ? SLUICE_DELIVERED : SLUICE_MAYBE_DELIVERED;
-  if (job.header.state == State::kRunning) ++job.header.attempts;
-  ledger_.fail(job.lane->key, job.header, failure);
+  const bool was_running = job.header.state == State::kRunning;
+  if (was_running) ++job.header.attempts;
+  ledger_.fail(job.lane->key, job.header, failure,
+               was_running ? &record_attempt(*job.body, now_ms(), &failure) : nullptr);
   forget(job);
 }
 

@@ -1,9 +1,10 @@
 #include "controlplane/jobs/broker/service.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <algorithm>
 #include "config/jobs.hpp"
-#include "controlplane/jobs/store/tables.hpp"
+#include "controlplane/jobs/broker/history.hpp"
 #include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
 
@@ -75,13 +76,17 @@ void JobService::handle(agentlib::MessagePtr message, OnReply on_reply) {
 
 void JobService::begin(Exchange& exchange) {
   JobRequest& request = exchange.request;
-  if (request.operation == JobRequest::kLoad || request.operation == JobRequest::kSave) {
+  if (request.is_from_worker()) {
     OpenJob* job = scheduler_.find_running(request.id, request.token, *exchange.message);
     if (job == nullptr)
       return reject(exchange, Code::kConflict,
                     "this attempt of the job has ended, or belongs to another worker");
     if (request.operation == JobRequest::kLoad)
       return look_up(exchange, &JobService::load_checkpoint, Kind::kCheckpoint);
+    if (request.operation == JobRequest::kRetryDelay) {
+      job->body->attempt.set_retry_delay_ms(request.delay_ms);
+      return reply(exchange.number, "\n");
+    }
     return scheduler_.save(*job, request.bytes, request.number,
                            [this, number = exchange.number] { reply(number, "\n"); });
   }
@@ -106,6 +111,11 @@ void JobService::begin(Exchange& exchange) {
       return look_up(exchange, &JobService::erase);
     case JobRequest::kList:
       return list(exchange);
+    case JobRequest::kPayload:
+      return look_up(exchange, &JobService::read_payload, Kind::kPayload);
+    case JobRequest::kPause:
+    case JobRequest::kResume:
+      return pause_or_resume(exchange);
     default:
       return look_up(exchange, &JobService::show);
   }
@@ -174,29 +184,6 @@ bool JobService::authorize(const Exchange& exchange, const LaneKey& job) {
   return false;
 }
 
-LineWriter JobService::status_of(const JobRow& row) {
-  const OpenJob* open = row.header.is_open() ? scheduler_.find(row.header.id) : nullptr;
-  const Header& job = open != nullptr ? open->header : row.header;
-  LineWriter line;
-  line.add("id", to_string(job.id)).add("state", kStateNames[std::to_underlying(job.state)]);
-  line.add("to", row.lane.destination).add("service", row.lane.service);
-  line.add("attempt", job.attempts + (job.state == State::kRunning ? 1U : 0U));
-  if (job.state == State::kWaiting) line.add_seconds("due", ledger_.clock().to_unix_ms(job.due_ms));
-  if (open != nullptr) line.add_seconds("ends", ledger_.clock().to_unix_ms(open->ends_ms));
-  if (job.state == State::kDone) return line;
-  if (const auto error = ledger_.error_of(row)) {
-    line.add("error", error->text())
-        .add("reason", error->reason())
-        .add("code", error->code())
-        .add("delivered", error->delivered());
-  } else if (!job.is_open()) {
-    line.add("error", damage_failure().text)
-        .add("reason", SLUICE_SYSTEM)
-        .add("delivered", SLUICE_MAYBE_DELIVERED);
-  }
-  return line;
-}
-
 DatabaseQueue::OnCommit JobService::schedule_on_commit(const Exchange& exchange, const JobRow& row,
                                                        const Terms& terms) {
   return [this, number = exchange.number, row, terms] {
@@ -210,13 +197,18 @@ DatabaseQueue::OnCommit JobService::schedule_on_commit(const Exchange& exchange,
 }
 
 std::string JobService::confirmation_of(const JobRow& row, const Terms& terms) {
-  LineWriter line = status_of(row);
+  LineWriter line = status_.brief(row);
   if (const OpenJob* job = scheduler_.find(row.header.id);
       job != nullptr && job->ends_ms < terms.ends_ms()) {
     line.add("warning",
              fmt::format("the pass expires at {}, before the job's lifetime, and the job fails "
                          "then if it has not finished; renew the pass, or set a shorter lifetime",
                          agent::pass_date_text(job->pass->second.expires_s)));
+  } else if (row.header.state >= State::kFailed) {
+    line.add("warning", fmt::format("this key belongs to the {} job {}, so nothing will run; retry "
+                                    "that job, or use another key",
+                                    kStateNames[std::to_underlying(row.header.state)],
+                                    to_string(row.header.id)));
   }
   return line.finish();
 }
@@ -244,6 +236,9 @@ void JobService::submit(Exchange& exchange, JobRow* row) {
   if (std::string limit = ledger_.usage().exceeded(exchange.lane, job.bytes()); !limit.empty())
     return reject(exchange, Code::kLimit, std::move(limit));
   terms.set_claims(stored_claims(claims));
+  terms.set_key(request.key);
+  terms.set_submitted_ms(ledger_.clock().now_ms());
+  terms.set_payload_bytes(job.data_bytes);
   terms.set_ends_ms(job.due_ms + terms.lifetime_ms());
   if (const auto& trace = exchange.message->trace) {
     terms.set_traceparent(traceparent_chars(*trace).data());
@@ -259,7 +254,7 @@ void JobService::show(Exchange& exchange, JobRow* row) {
   if (!authorize(exchange, row->lane)) return;
   if (exchange.request.operation == JobRequest::kResult && row->header.state == State::kDone) {
     if (const auto result = ledger_.result_of(*row)) {
-      LineWriter line = status_of(*row);
+      LineWriter line = status_.brief(*row);
       line.add("type", result->type()).add("from", result->from());
       if (!result->chunks().empty()) line.add("chunks", result->chunks());
       return reply(exchange.number, line.finish(result->data()));
@@ -269,7 +264,10 @@ void JobService::show(Exchange& exchange, JobRow* row) {
   }
   if (exchange.request.operation == JobRequest::kRetry)
     return reply(exchange.number, confirmation_of(*row, ledger_.terms_of(*row).value_or(Terms())));
-  reply(exchange.number, status_of(*row).finish());
+  if (exchange.request.operation != JobRequest::kStatus)
+    return reply(exchange.number, status_.brief(*row).finish());
+  const Terms terms = ledger_.terms_of(*row).value_or(Terms());
+  reply(exchange.number, status_.detailed(*row, terms).finish(status_.history(*row, terms)));
 }
 
 void JobService::await_end(Exchange& exchange) {
@@ -302,6 +300,7 @@ void JobService::end_wait(std::uint64_t number) {
 }
 
 void JobService::advance() {
+  listing_.advance();
   while (next_ms() <= ledger_.clock().now_ms())
     end_wait(timeouts_.begin()->second);
 }
@@ -341,7 +340,9 @@ void JobService::retry(Exchange& exchange, JobRow* row) {
   Header next = row->header;
   next.state = State::kWaiting;
   next.attempts = 0;
-  next.due_ms = ledger_.clock().now_ms();
+  next.losses = 0;
+  next.due_ms =
+      std::max(ledger_.clock().now_ms(), keeps_due_time(row->header, *terms) ? next.due_ms : 0);
   next.delete_ms = 0;
   terms->set_ends_ms(next.due_ms + terms->lifetime_ms());
   if (!is_operator(exchange.lane))
@@ -366,24 +367,57 @@ void JobService::load_checkpoint(Exchange& exchange, JobRow* row) {
   reject(exchange, Code::kConflict, "the job's checkpoint is damaged or has been deleted");
 }
 
+void JobService::read_payload(Exchange& exchange, JobRow* row) {
+  if (is_operator(exchange.lane))
+    return reject(exchange, Code::kDenied, "only the submitting service can read a job's payload");
+  if (row == nullptr) return reject_unknown(exchange);
+  if (!authorize(exchange, row->lane)) return;
+  if (row->header.state == State::kDone)
+    return reject(exchange, Code::kConflict,
+                  "the job is done, and its result has replaced its payload");
+  const auto terms = ledger_.terms_of(*row);
+  const auto payload = ledger_.data_of(*row);
+  if (!terms || !payload) return reject(exchange, Code::kConflict, damage_failure().text);
+  reply(exchange.number, status_.brief(*row).add("type", terms->type()).finish(*payload));
+}
+
 void JobService::list(const Exchange& exchange) {
-  // Scans take turns, also with those that delete expired jobs.
-  constexpr std::size_t kMaxScans = 8;
-  if (scans_[exchange.lane.tenant] >= kMaxScans)
-    return reject(exchange, Code::kResend, "too many lists of jobs are being read");
-  ++scans_[exchange.lane.tenant];
-  Scan scan{exchange.request.after, 500, exchange.lane, exchange.request.state};
-  if (is_operator(exchange.lane)) scan.lane.service.clear();
-  const auto on_page = [this, number = exchange.number, caller = exchange.message->caller,
-                        sees_all = is_operator(exchange.lane)](const Page& page) {
-    --scans_[caller->claims().tenant];
-    std::string lines = page.next == 0 ? "\n" : fmt::format("next={}\n", page.next);
-    for (const JobRow& row : page.rows)
-      if (sees_all || may_address(caller->claims(), row.lane.destination))
-        lines += status_of(row).finish();
-    reply(number, lines);
-  };
-  ledger_.database_queue().query({[scan](Sql& sql) { return scan_rows(sql, scan); }, on_page});
+  const JobRequest& request = exchange.request;
+  const bool sees_all = is_operator(exchange.lane);
+  Listing::Request page{.scan = {request.after, request.limit, exchange.lane, request.state},
+                        .checks_passes = request.checks_passes,
+                        .head = sees_all ? pauses_line(exchange.lane.tenant) : LineWriter(),
+                        .is_visible =
+                            [sees_all, caller = exchange.message->caller](const LaneKey& job) {
+                              return sees_all || may_address(caller->claims(), job.destination);
+                            },
+                        .on_reply = [this, number = exchange.number](
+                                        const std::string& lines) { reply(number, lines); }};
+  if (sees_all) page.scan.lane.service.clear();
+  if (!listing_.start(std::move(page)))
+    reject(exchange, Code::kResend, "too many lists of jobs are being read");
+}
+
+LineWriter JobService::pauses_line(std::uint16_t tenant) const {
+  LineWriter line;
+  if (const auto paused = pauses_.of(tenant); !paused.empty())
+    line.add("paused", fmt::to_string(fmt::join(paused, "\n")));
+  return line;
+}
+
+void JobService::pause_or_resume(const Exchange& exchange) {
+  if (!is_operator(exchange.lane))
+    return reject(exchange, Code::kDenied, "only the operator can pause and resume jobs");
+  if (!pauses_.has_loaded()) return reject(exchange, Code::kResend, "the jobs daemon is starting");
+  const std::uint16_t tenant = exchange.lane.tenant;
+  Pauses::Destinations paused = pauses_.of(tenant);
+  paused.erase(exchange.request.to);
+  if (exchange.request.operation == JobRequest::kPause) paused.insert(exchange.request.to);
+  if (paused.size() > Pauses::kMaxPerTenant)
+    return reject(exchange, Code::kLimit, "a tenant can have at most 100 paused destinations");
+  pauses_.replace(tenant, std::move(paused), [this, tenant, number = exchange.number] {
+    reply(number, pauses_line(tenant).finish());
+  });
 }
 
 }  // namespace sluice::jobs

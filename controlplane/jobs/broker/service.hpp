@@ -10,6 +10,8 @@
 #include <string>
 #include <unordered_map>
 #include <utility>
+#include "controlplane/jobs/broker/listing.hpp"
+#include "controlplane/jobs/broker/pauses.hpp"
 #include "controlplane/jobs/broker/request.hpp"
 #include "controlplane/jobs/broker/scheduler.hpp"
 
@@ -36,6 +38,8 @@ class JobService {
   std::int64_t next_ms() const noexcept {
     return timeouts_.empty() ? kNeverMs : timeouts_.begin()->first;
   }
+  Listing& listing() noexcept { return listing_; }
+  Pauses& pauses() noexcept { return pauses_; }
 
  private:
   // An exchange is a request that has not been answered yet. Callbacks refer to an exchange by its
@@ -62,9 +66,8 @@ class JobService {
   void reject_unknown(const Exchange& exchange);
   // Unless the caller has the rights to the job, this rejects the request and returns false.
   bool authorize(const Exchange& exchange, const LaneKey& job);
-  LineWriter status_of(const JobRow& row);
   // Returns the reply to a submission or retry: the job's status, with a warning if the pass
-  // expires before the job's lifetime.
+  // expires before the job's lifetime, or if the job will not run.
   std::string confirmation_of(const JobRow& row, const Terms& terms);
   // Returns a callback that adds the job to the scheduler, and confirms it to the client.
   DatabaseQueue::OnCommit schedule_on_commit(const Exchange& exchange, const JobRow& row,
@@ -87,15 +90,21 @@ class JobService {
   void erase(Exchange& exchange, JobRow* row);
   void load_checkpoint(Exchange& exchange, JobRow* row);
   void list(const Exchange& exchange);
+  // Replies with the payload. Only the submitting service may read it, and not the operator.
+  void read_payload(Exchange& exchange, JobRow* row);
+  void pause_or_resume(const Exchange& exchange);
+  // Returns a line that names the tenant's paused destinations, if there are any.
+  LineWriter pauses_line(std::uint16_t tenant) const;
 
   Ledger& ledger_;
   Scheduler& scheduler_;
+  StatusWriter status_{ledger_, scheduler_};
+  Listing listing_{ledger_, status_};
+  Pauses pauses_{ledger_, scheduler_};
   std::unordered_map<std::uint64_t, Exchange> exchanges_;
   std::uint64_t last_number_ = 0;
-  // These maps hold, for each tenant, the memory of its exchanges and the number of its list
-  // queries that wait for the database.
+  // The exchanges of each tenant occupy this much memory.
   std::map<std::uint16_t, std::size_t> held_bytes_;
-  std::map<std::uint16_t, std::size_t> scans_;
   // The numbers of the exchanges that wait for a job's end are indexed by job, by timeout, and by
   // tenant and request id.
   std::set<std::pair<Id, std::uint64_t>> waiters_;

@@ -15,6 +15,7 @@ namespace sluice::jobs {
 struct Body {
   Terms terms;
   std::string payload;
+  AttemptRecord attempt = {};  // This describes the current attempt.
 };
 
 // Identifies a replica by a hash of its id.
@@ -37,6 +38,8 @@ class WorkerTransport {
   virtual bool has_worker(std::uint64_t token) = 0;
   // Returns the attempt's worker, or the replica that has last answered the offer.
   virtual Replica replica_of(std::uint64_t token) = 0;
+  // Returns the name or id of the attempt's worker, or an empty string if it is not known.
+  virtual std::string worker_name(std::uint64_t /*token*/) { return {}; }
   // Returns whether the request comes from the attempt's worker, or from that worker's service.
   virtual bool is_from_worker(std::uint64_t token, const agentlib::Message& request) = 0;
   // For this long, the lane's offers treat the replica as busy.

@@ -13,6 +13,7 @@
 #include <utility>
 #include "config/process/errands.hpp"
 #include "config/process/log.hpp"
+#include "controlplane/jobs/broker/view.hpp"
 #include "controlplane/jobs/daemon/backlog.hpp"
 #include "controlplane/jobs/daemon/directory.hpp"
 #include "controlplane/jobs/daemon/dispatcher.hpp"
@@ -26,12 +27,23 @@ config::Jobs settings_of(const link::Settings& given) {
           given.tenant_mb(), given.min_free_mb(),   given.keep_done_s(),  given.keep_failed_s()};
 }
 
+void take_verdict(Broker::Leadership& leadership, const link::PassReply& reply) {
+  const std::string& claims = reply.request().claims();
+  Listing& listing = leadership.service.listing();
+  if (!reply.pass().empty()) listing.take_answer(claims, PassState::kValid);
+  if (reply.denial().empty()) return;
+  leadership.scheduler.deny(claims, reply.denial());
+  if (reply.has_revoked())
+    listing.take_answer(claims, reply.revoked() ? PassState::kRevoked : PassState::kExpired);
+}
+
 class Daemon {
  public:
   Daemon(ControlLink& control, const link::Settings& settings, DataDirectory directory,
          std::unique_ptr<agentlib::Attachment> attachment)
       : control_(control),
         directory_(std::move(directory)),
+        started_with_(settings_of(settings)),
         sqlite_directory_(settings.database_file().empty() ? settings.directory() : ""),
         port_(std::move(attachment)),
         broker_(directory_.database, directory_.key, limits_, dispatcher_,
@@ -47,6 +59,7 @@ class Daemon {
   void take_message(const link::ToDaemon& message);
   void take_settings(const link::Settings& settings);
   void delete_tenant(std::uint16_t tenant);
+  void view(const link::ViewRequest& request);
   void follow_cluster();
   void report();
   bool log_changes();
@@ -55,6 +68,7 @@ class Daemon {
 
   ControlLink& control_;
   const DataDirectory directory_;
+  const config::Jobs started_with_;
   const std::string sqlite_directory_;  // is empty with PostgreSQL
   StorageLimits limits_;
   SharedPort port_;
@@ -132,6 +146,10 @@ void Daemon::turn() {
     server.advance();
   follow_cluster();
   if (auto task = broker_.advance()) start_task(std::move(*task));
+  if (Broker::Leadership* leadership = broker_.active()) {
+    for (const auto& [tenant, claims] : leadership->service.listing().take_questions())
+      control_.request_pass(tenant, claims);
+  }
   if (!broker_.is_leader()) dispatcher_.end_all_agents();
   if (!log_changes() && port_.now_ns() < report_ns_) return;
   report_ns_ = port_.now_ns() + kNsPerSecond;
@@ -181,6 +199,8 @@ void Daemon::report() {
   link::FromDaemon message;
   link::Report& state = *message.mutable_report();
   state.set_role(role());
+  state.set_directory(started_with_.directory);
+  state.set_database_file(started_with_.database_file);
   state.set_lost_transactions(static_cast<std::uint64_t>(broker_.lost_transactions()));
   // A failure that keeps the jobs from being loaded affects all of them.
   broker_.active() != nullptr ? state.set_blockage(broker_.blockage())
@@ -230,6 +250,12 @@ void Daemon::review_passes() {
 }
 
 void Daemon::take_settings(const link::Settings& settings) {
+  const auto moves = [&](const config::Jobs& from) {
+    return settings.directory() != from.directory || settings.database_file() != from.database_file;
+  };
+  if (moves(started_with_) && moves(limits_))
+    spdlog::warn(
+        "event=restart_needed reason=\"jobs.directory or jobs.database-file has changed\"");
   static_cast<config::Jobs&>(limits_) = settings_of(settings);
   dispatcher_.take_settings(settings);
   std::erase_if(servers_, [&](const auto& entry) {
@@ -247,17 +273,28 @@ void Daemon::take_settings(const link::Settings& settings) {
 
 void Daemon::take_message(const link::ToDaemon& message) {
   if (message.has_settings()) return take_settings(message.settings());
+  if (message.has_view()) return view(message.view());
   if (message.has_delete_tenant())
     return delete_tenant(static_cast<std::uint16_t>(message.delete_tenant().tenant()));
   const std::string& claims = message.pass().request().claims();
-  if (Broker::Leadership* leadership = broker_.active();
-      leadership != nullptr && !message.pass().denial().empty())
-    leadership->scheduler.deny(claims, message.pass().denial());
+  if (Broker::Leadership* leadership = broker_.active()) take_verdict(*leadership, message.pass());
   const auto pass = agent::parse_pass(message.pass().pass());
   if (!pass) return;
   if (!claims.empty()) return dispatcher_.take_pass(claims, *pass);
   servers_.try_emplace(pass->claims.tenant, port_, broker_, *pass, directory_.database.daemon)
       .first->second.renew(*pass);
+}
+
+void Daemon::view(const link::ViewRequest& request) {
+  const auto answer = [&control = control_, number = request.number()](const Reply& reply) {
+    link::FromDaemon message;
+    message.mutable_view()->set_number(number);
+    message.mutable_view()->set_code(reply ? 0 : std::to_underlying(reply.error().code));
+    message.mutable_view()->set_text(reply ? *reply : reply.error().text);
+    control.send(message);
+  };
+  view_jobs(broker_, static_cast<std::uint16_t>(request.tenant()), request.request(),
+            request.shows_texts(), answer);
 }
 
 void Daemon::delete_tenant(std::uint16_t tenant) {
@@ -271,7 +308,12 @@ void Daemon::delete_tenant(std::uint16_t tenant) {
   if (const auto& error = broker_.error()) return answer(0, error->message());
   if (broker_.active() == nullptr)
     return answer(0, "the jobs daemon of this router is not the active one");
-  broker_.active()->sweeper.delete_tenant(tenant, answer, [answer](std::uint64_t count) {
+  // The pauses go last, so that none of their jobs starts.
+  Pauses& pauses = broker_.active()->service.pauses();
+  const auto on_done = [&pauses, tenant, answer](std::uint64_t count) {
+    pauses.replace(tenant, {}, [answer, count] { answer(count); });
+  };
+  broker_.active()->sweeper.delete_tenant(tenant, on_done, [answer](std::uint64_t count) {
     answer(count, "the database could not delete all jobs; 'sluice status' shows the cause");
   });
 }

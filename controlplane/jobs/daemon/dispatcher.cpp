@@ -68,6 +68,8 @@ void Dispatcher::submit(Attempt& attempt) {
   options->flags = SLUICE_ANSWER_WANTED;
   options->type = static_cast<std::uint16_t>(terms.type());
   options->deadline_ns = attempt.deadline_ns;
+  if (terms.attempt_timeout_ms() != 0)
+    options->max_left_ms = static_cast<std::uint32_t>(terms.attempt_timeout_ms());
   options->conversation = terms.conversation() != 0
                               ? terms.conversation()
                               : load<Big64>(attempt.option.id.bytes.data()).get();
@@ -120,6 +122,14 @@ Replica Dispatcher::replica_of(std::uint64_t token) {
   if (attempt == attempts_.end()) return kUnknownReplica;
   const std::optional<Id>& replica = attempt->second.progress.replica();
   return replica ? IdHash()(*replica) : kUnknownReplica;
+}
+
+std::string Dispatcher::worker_name(std::uint64_t token) {
+  const std::optional<Id> replica = attempts_.at(token).progress.replica();
+  if (!replica) return {};
+  const agentlib::Engine& engine = attempts_.at(token).submitter.agent->driver().engine();
+  const agentlib::PeerIdentity* worker = engine.receiver_status(*replica).identity;
+  return worker != nullptr ? worker->name : to_string(*replica);
 }
 
 // A worker that moves between gateways makes its calls under a second name of the same service.

@@ -26,6 +26,7 @@ class Dispatcher final : public WorkerTransport {
              std::int64_t timeout_ms) override;
   bool has_worker(std::uint64_t token) override;
   Replica replica_of(std::uint64_t token) override;
+  std::string worker_name(std::uint64_t token) override;
   bool is_from_worker(std::uint64_t token, const agentlib::Message& request) override;
   void avoid(const LaneKey& lane, Replica replica, std::int64_t ms) override;
   void cancel(std::uint64_t token) override;

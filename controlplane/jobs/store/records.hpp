@@ -15,7 +15,7 @@ namespace sluice::jobs {
 
 // The numbers of both enumerations are stored.
 enum class State : std::uint8_t { kWaiting, kRunning, kDone, kFailed, kCancelled };
-enum class Kind : std::uint8_t { kPayload, kCheckpoint, kResult, kTerms, kError };
+enum class Kind : std::uint8_t { kPayload, kCheckpoint, kResult, kTerms, kError, kPauses };
 
 // Identifies the submitting service and the destination of a job.
 struct LaneKey {
@@ -68,6 +68,12 @@ struct RowChange {
   Action action = kUpdate;
   JobRow row;  // An update that stores a result also deletes the payload and the checkpoint.
 };
+
+// A tenant's paused destinations are stored like the data of a job with this sequence number. No
+// job has a negative one, so release 0.5.0 can use the same tables.
+constexpr std::int64_t pauses_seq(std::uint16_t tenant) noexcept {
+  return -std::int64_t{tenant};
+}
 
 struct RowLookup {
   Id id;

@@ -209,6 +209,20 @@ Result<Page> scan_rows(Sql& sql, const Scan& scan) {
                        scan.state ? std::to_underlying(*scan.state) : -1}});
 }
 
+Result<Page> pause_rows(Sql& sql) {
+  const Sql::Statement select{"SELECT -seq, bytes FROM sluice_data WHERE seq < 0"};
+  auto tables = sql.run({&select, 1}, Sql::kRead);
+  // A damaged page of data must not stop all jobs.
+  if (!tables && tables.error().code() == ErrorCode::kCorrupt) return Page();
+  if (!tables) return std::unexpected(tables.error());
+  Page page;
+  for (auto& cells : tables->front()) {
+    page.rows.push_back({.lane = {.tenant = static_cast<std::uint16_t>(cells[0].number)},
+                         .parts = {.kind = Kind::kPauses, .data = std::move(cells[1].bytes)}});
+  }
+  return page;
+}
+
 Result<Page> load_rows(Sql& sql, std::int64_t after) {
   auto page = read_window(sql, after, 2000,
                           {"SELECT * FROM sluice_jobs WHERE seq BETWEEN $1 AND $2 AND "

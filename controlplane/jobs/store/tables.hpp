@@ -21,6 +21,8 @@ Result<std::vector<FoundRow>> find_rows(Sql& sql, std::span<const RowLookup> loo
                                         std::int64_t max_bytes);
 // Examines a bounded number of rows, so a page before the end can be empty.
 Result<Page> scan_rows(Sql& sql, const Scan& scan);
+// Returns a row with only the tenant and the data for each tenant that has paused destinations.
+Result<Page> pause_rows(Sql& sql);
 // Returns the next page of open jobs after this sequence number. For the finished jobs, which can
 // be millions, it returns only totals.
 Result<Page> load_rows(Sql& sql, std::int64_t after);

@@ -64,6 +64,7 @@ class Daemon final : public WorkerTransport {
   }
   bool has_affinity(const LaneKey& /*lane*/) override { return is_sticky; }
   Replica replica_of(std::uint64_t token) override { return offers.at(token).replica; }
+  std::string worker_name(std::uint64_t /*token*/) override { return "acme/prod/worker/1"; }
   bool has_worker(std::uint64_t token) override {
     return offers.contains(token) && offers[token].is_accepted;
   }

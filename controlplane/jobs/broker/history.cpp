@@ -1,0 +1,35 @@
+#include "controlplane/jobs/broker/history.hpp"
+
+namespace sluice::jobs {
+
+StoredError stored_error(const agentlib::Failure& failure) {
+  StoredError error;
+  error.set_reason(failure.reason);
+  error.set_delivered(failure.delivered);
+  error.set_code(failure.code);
+  error.set_text(failure.text);
+  return error;
+}
+
+Terms& record_attempt(Body& body, std::int64_t now_ms, const agentlib::Failure* failure) {
+  constexpr int kMaxAttempts = 5;
+  constexpr std::size_t kMaxErrorBytes = 200;
+  auto& history = *body.terms.mutable_history();
+  if (history.size() >= kMaxAttempts) history.erase(history.begin());
+  AttemptRecord& record = *history.Add();
+  record.Swap(&body.attempt);
+  record.set_ended_ms(now_ms);
+  if (failure != nullptr) {
+    *record.mutable_error() = stored_error(*failure);
+    record.mutable_error()->set_text(agentlib::shortened(failure->text, kMaxErrorBytes));
+  }
+  return body.terms;
+}
+
+bool keeps_due_time(const Header& job, const Terms& terms) {
+  return job.state == State::kFailed &&
+         (job.attempts == 0 ||
+          (!terms.history().empty() && terms.history().rbegin()->has_retry_delay_ms()));
+}
+
+}  // namespace sluice::jobs

@@ -1,0 +1,22 @@
+// Keeps the last attempts of a job in its terms, which are in memory during an attempt anyway.
+// Any thread may use this file.
+#pragma once
+
+#include <job_parts.pb.h>
+#include <cstdint>
+#include "controlplane/jobs/broker/transport.hpp"
+#include "sdk/core/engine/common/failure.hpp"
+
+namespace sluice::jobs {
+
+StoredError stored_error(const agentlib::Failure& failure);
+
+// Moves the body's current attempt into its history, and returns the terms, which the caller must
+// store. `failure` is null after a success.
+Terms& record_attempt(Body& body, std::int64_t now_ms, const agentlib::Failure* failure);
+
+// Returns whether the due time of a failed job was chosen by its submitter or its handler. A retry
+// keeps such a time, but skips the daemon's own backoff.
+bool keeps_due_time(const Header& job, const Terms& terms);
+
+}  // namespace sluice::jobs

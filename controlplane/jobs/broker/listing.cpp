@@ -1,0 +1,79 @@
+#include "controlplane/jobs/broker/listing.hpp"
+
+#include <algorithm>
+#include "controlplane/jobs/store/tables.hpp"
+
+namespace sluice::jobs {
+
+bool Listing::start(Request request) {
+  // Scans take turns, also with those that delete expired jobs.
+  constexpr std::size_t kMaxOpenPages = 8;
+  const Scan scan = request.scan;
+  if (open_pages_[scan.lane.tenant] >= kMaxOpenPages) return false;
+  ++open_pages_[scan.lane.tenant];
+  ledger_.database_queue().query(
+      {[scan](Sql& sql) { return scan_rows(sql, scan); },
+       [this, request = std::move(request)](const Page& page) { take_page(request, page); }});
+  return true;
+}
+
+void Listing::take_page(const Request& request, const Page& page) {
+  constexpr std::size_t kMaxPasses = 32;  // The control plane's socket drops a larger burst.
+  Reading reading{request, ledger_.clock().now_ms() + 5000};
+  std::int64_t next = page.next;
+  for (const JobRow& row : page.rows) {
+    if (!request.is_visible(row.lane)) continue;
+    const Terms terms = ledger_.terms_of(row).value_or(Terms());
+    Entry& entry =
+        reading.entries.emplace_back(Entry{status_.detailed(row, terms), terms.claims()});
+    if (!request.checks_passes || entry.claims.empty()) continue;
+    const auto error = ledger_.error_of(row);
+    entry.failed_by_revocation =
+        error && error->reason() == SLUICE_DENIED && error->text().ends_with("has been revoked");
+    if (reading.passes.try_emplace(entry.claims).second)
+      questions_.emplace_back(row.lane.tenant, entry.claims);
+    if (reading.passes.size() == kMaxPasses) {
+      next = row.header.seq;
+      break;
+    }
+  }
+  if (next != 0) reading.request.head.add("next", std::to_string(next));
+  if (reading.passes.empty()) return send(reading);
+  readings_.push_back(std::move(reading));
+}
+
+void Listing::take_answer(const std::string& claims, PassState state) {
+  for (Reading& reading : readings_)
+    if (const auto pass = reading.passes.find(claims); pass != reading.passes.end())
+      pass->second = state;
+}
+
+void Listing::advance() {
+  const auto is_known = [](const auto& pass) { return pass.second.has_value(); };
+  for (auto next = readings_.begin(); next != readings_.end();) {
+    const auto reading = next++;
+    if (ledger_.clock().now_ms() < reading->until_ms &&
+        !std::ranges::all_of(reading->passes, is_known))
+      continue;
+    send(*reading);
+    readings_.erase(reading);
+  }
+}
+
+void Listing::send(Reading& reading) {
+  std::string lines = reading.request.head.finish();
+  // A damaged job has no claims, and can never run.
+  if (reading.request.checks_passes) reading.passes[""] = PassState::kValid;
+  for (Entry& entry : reading.entries) {
+    if (const auto state = reading.passes[entry.claims]) {
+      const bool is_revoked = state == PassState::kRevoked ||
+                              (state == PassState::kExpired && entry.failed_by_revocation);
+      entry.line.add("revoked", is_revoked ? "1" : "0");
+    }
+    lines += entry.line.finish();
+  }
+  --open_pages_[reading.request.scan.lane.tenant];
+  reading.request.on_reply(lines);
+}
+
+}  // namespace sluice::jobs

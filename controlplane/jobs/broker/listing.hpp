@@ -1,0 +1,65 @@
+// Reads pages of the list of jobs. On request, it also finds out which jobs came from a revoked
+// pass. Only the control plane knows that, because a job may have ended before the revocation.
+// Use it from one thread only.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <list>
+#include <map>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+#include "controlplane/jobs/broker/status.hpp"
+
+namespace sluice::jobs {
+
+enum class PassState : std::uint8_t { kValid, kExpired, kRevoked };
+
+class Listing {
+ public:
+  struct Request {
+    Scan scan;
+    bool checks_passes = false;
+    LineWriter head;  // The reply's first line starts with these fields.
+    std::function<bool(const LaneKey&)> is_visible;
+    std::function<void(const std::string&)> on_reply;
+  };
+  using Questions = std::vector<std::pair<std::uint16_t, std::string>>;
+
+  Listing(Ledger& ledger, const StatusWriter& status) : ledger_(ledger), status_(status) {}
+
+  // Returns false if the tenant already has too many pages in progress.
+  bool start(Request request);
+  // Returns the tenants and claims about which the control plane must be asked.
+  Questions take_questions() { return std::exchange(questions_, {}); }
+  void take_answer(const std::string& claims, PassState state);
+  // Sends the pages whose passes are known. After 5 s, it sends a page without the missing answers.
+  void advance();
+
+ private:
+  struct Entry {
+    LineWriter line;
+    std::string claims;
+    // Routers forget a revocation when its pass has expired, but the job's error remains.
+    bool failed_by_revocation = false;
+  };
+  struct Reading {
+    Request request;
+    std::int64_t until_ms = 0;
+    std::vector<Entry> entries = {};
+    std::map<std::string, std::optional<PassState>> passes = {};  // The key is the claims.
+  };
+
+  void take_page(const Request& request, const Page& page);
+  void send(Reading& reading);
+
+  Ledger& ledger_;
+  const StatusWriter& status_;
+  std::map<std::uint16_t, std::size_t> open_pages_;  // The key is the tenant.
+  std::list<Reading> readings_;
+  Questions questions_;
+};
+
+}  // namespace sluice::jobs

@@ -1,0 +1,39 @@
+// Stores the destinations that operators have paused, and tells the scheduler which lanes they
+// cover. Use it from one thread only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include "controlplane/jobs/broker/scheduler.hpp"
+
+namespace sluice::jobs {
+
+class Pauses {
+ public:
+  using Destinations = std::set<std::string>;
+  static constexpr std::size_t kMaxPerTenant = 100;
+
+  // Starts loading the stored pauses. No attempt starts until they are known.
+  Pauses(Ledger& ledger, Scheduler& scheduler);
+  Pauses(const Pauses&) = delete;
+  Pauses& operator=(const Pauses&) = delete;
+
+  bool has_loaded() const noexcept { return has_loaded_; }
+  Destinations of(std::uint16_t tenant) const;
+  // The change takes effect at once.
+  void replace(std::uint16_t tenant, Destinations destinations,
+               DatabaseQueue::OnCommit on_commit = {});
+
+ private:
+  bool is_paused(const LaneKey& lane) const;
+  void tell_scheduler();
+
+  Ledger& ledger_;
+  Scheduler& scheduler_;
+  std::map<std::uint16_t, Destinations> tenants_;
+  bool has_loaded_ = false;
+};
+
+}  // namespace sluice::jobs

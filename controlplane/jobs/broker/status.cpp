@@ -1,0 +1,76 @@
+#include "controlplane/jobs/broker/status.hpp"
+
+#include "controlplane/jobs/broker/history.hpp"
+#include "sluice/agent/pass.hpp"
+
+namespace sluice::jobs {
+namespace {
+
+void add_error(LineWriter& line, const StoredError& error) {
+  line.add("error", error.text()).add("reason", error.reason());
+  line.add("code", error.code()).add("delivered", error.delivered());
+}
+
+}  // namespace
+
+const OpenJob* StatusWriter::open_job(const JobRow& row) const {
+  return row.header.is_open() ? scheduler_.find(row.header.id) : nullptr;
+}
+
+void StatusWriter::add_time(LineWriter& line, std::string_view name, std::int64_t ms) const {
+  if (ms != 0) line.add_seconds(name, ledger_.clock().to_unix_ms(ms));
+}
+
+LineWriter StatusWriter::brief(const JobRow& row) const {
+  const OpenJob* open = open_job(row);
+  const Header& job = open != nullptr ? open->header : row.header;
+  LineWriter line;
+  line.add("id", to_string(job.id)).add("state", kStateNames[std::to_underlying(job.state)]);
+  line.add("to", row.lane.destination).add("service", row.lane.service);
+  line.add("attempt", job.attempts + (job.state == State::kRunning ? 1U : 0U));
+  if (job.state == State::kWaiting) add_time(line, "due", job.due_ms);
+  if (open != nullptr) add_time(line, "ends", open->ends_ms);
+  if (job.state == State::kDone) return line;
+  if (const auto error = ledger_.error_of(row)) {
+    add_error(line, *error);
+  } else if (!job.is_open()) {
+    add_error(line, stored_error(damage_failure()));
+  }
+  return line;
+}
+
+LineWriter StatusWriter::detailed(const JobRow& row, const Terms& terms) const {
+  LineWriter line = brief(row);
+  if (keeps_due_time(row.header, terms)) add_time(line, "due", row.header.due_ms);
+  if (!terms.key().empty()) {
+    line.add("key", terms.key()).add("size", terms.payload_bytes());
+  } else if (row.header.state != State::kDone) {
+    line.add("size", row.header.data_bytes);
+  }
+  add_time(line, "submitted", terms.submitted_ms());
+  if (const auto claims = agent::read_claims(terms.claims()))
+    line.add("pass", agent::pass_id_text(claims->id));
+  if (const OpenJob* job = open_job(row); job != nullptr && job->header.state == State::kWaiting)
+    line.add("obstacle", scheduler_.obstacle_of(*job));
+  return line;
+}
+
+std::string StatusWriter::attempt_line(const AttemptRecord& attempt) const {
+  LineWriter line;
+  line.add("attempt", attempt.number()).add("worker", attempt.worker());
+  add_time(line, "started", attempt.started_ms());
+  add_time(line, "ended", attempt.ended_ms());
+  if (attempt.has_error()) add_error(line, attempt.error());
+  return line.finish();
+}
+
+std::string StatusWriter::history(const JobRow& row, const Terms& terms) const {
+  std::string lines;
+  for (const AttemptRecord& attempt : terms.history())
+    lines += attempt_line(attempt);
+  if (const OpenJob* job = open_job(row); job != nullptr && job->header.state == State::kRunning)
+    lines += attempt_line(job->body->attempt);
+  return lines;
+}
+
+}  // namespace sluice::jobs

@@ -1,0 +1,60 @@
+#include "controlplane/jobs/broker/view.hpp"
+
+#include <memory>
+#include <string>
+#include <utility>
+#include "config/jobs.hpp"
+#include "sdk/core/engine/server/access.hpp"
+#include "sluice/agent/pass.hpp"
+
+namespace sluice::jobs {
+namespace {
+
+agentlib::MessagePtr operator_request(std::uint16_t tenant, std::string_view request) {
+  agentlib::MessagePtr message = agentlib::Message::create(request.size());
+  request.copy(reinterpret_cast<char*>(message->bytes()), request.size());
+  const agent::PassClaims claims{.tenant = tenant,
+                                 .service = std::string(kOperatorService),
+                                 .offer = {std::string(config::kInternalPassMark)}};
+  message->caller = std::make_shared<agentlib::PeerIdentity>(
+      claims.service + "/view", "", std::make_shared<agent::PassClaims>(claims), false, 0);
+  return message;
+}
+
+std::string viewable(std::string_view reply, bool shows_texts) {
+  constexpr std::size_t kMaxTextBytes = 300;
+  std::string lines;
+  while (!reply.empty()) {
+    LineWriter line;
+    for (const auto& [name, value] : take_line(reply).value_or(Fields())) {
+      if (!shows_texts && (name == "key" || name == "error")) {
+        line.add(name, "(hidden by api.secrets-need-root)");
+      } else {
+        line.add(name, name == "paused" ? value : agentlib::shortened(value, kMaxTextBytes));
+      }
+    }
+    lines += line.finish();
+  }
+  return lines;
+}
+
+}  // namespace
+
+void view_jobs(Broker& broker, std::uint16_t tenant, std::string_view request, bool shows_texts,
+               OnReply on_reply) {
+  const auto parsed = parse_request(request);
+  if (!parsed) return on_reply(std::unexpected(parsed.error()));
+  std::string line(cut(request, '\n'));
+  if (parsed->operation == JobRequest::kList) {
+    line += "&limit=20";
+  } else if (parsed->operation != JobRequest::kStatus) {
+    return on_reply(
+        std::unexpected(Rejection{Code::kInvalid, "only 'status' and 'list' are read-only"}));
+  }
+  broker.handle(operator_request(tenant, line),
+                [shows_texts, on_reply = std::move(on_reply)](const Reply& reply) {
+                  on_reply(reply ? Reply(viewable(*reply, shows_texts)) : reply);
+                });
+}
+
+}  // namespace sluice::jobs

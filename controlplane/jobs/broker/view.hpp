@@ -1,0 +1,17 @@
+// Answers the control plane's read-only questions about jobs, which the console asks. A reply never
+// contains a payload, checkpoint or result, and fits into one packet of the link. Use it from the
+// broker's thread.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+#include "controlplane/jobs/broker/broker.hpp"
+
+namespace sluice::jobs {
+
+// Runs the operation `status` or `list` as the tenant's operator, and rejects all others. Without
+// `shows_texts`, the reply lacks keys and error messages.
+void view_jobs(Broker& broker, std::uint16_t tenant, std::string_view request, bool shows_texts,
+               OnReply on_reply);
+
+}  // namespace sluice::jobs
