@@ -2,6 +2,7 @@
 
 #include "config/os/device.hpp"
 #include "config/policy_key.hpp"
+#include "sluice/agent/job_protocol.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/utf8.hpp"
@@ -33,6 +34,7 @@ void JobLink::receive(std::uint64_t connection, std::string_view packet) {
     issue_pass(message.pass(), *reply.mutable_pass());
   } else {
     if (message.has_deleted()) finish_deletion(connection, message.deleted());
+    if (message.has_view()) finish_view(message.view());
     return;
   }
   socket_.send(connection, reply.SerializeAsString());
@@ -84,6 +86,7 @@ void JobLink::issue_pass(const jobs::link::PassRequest& request, jobs::link::Pas
     to.set_pass(*pass);
   } else if (pass.error().code() == ErrorCode::kPermissionDenied) {
     to.set_denial(pass.error().message());
+    to.set_revoked(parts_.passes.is_revoked(request.claims()));
   }
 }
 
@@ -108,6 +111,54 @@ void JobLink::finish_deletion(std::uint64_t connection, const jobs::link::Tenant
     outcome = fail(ErrorCode::kUnavailable, without_controls(reply.error()));
   while (auto waiting = deletions_.extract({connection, reply.tenant()}))
     waiting.mapped().set_value(outcome);
+}
+
+std::future<Result<std::string>> JobLink::view(std::uint32_t tenant, const std::string& request) {
+  // The socket can drop a reply, so the oldest request makes room.
+  constexpr std::size_t kMaxViews = 64;
+  if (views_.size() == kMaxViews) {
+    views_.begin()->second.set_value(fail(ErrorCode::kUnavailable, "sluice-jobs is overloaded"));
+    views_.erase(views_.begin());
+  }
+  std::promise<Result<std::string>> promise;
+  auto future = promise.get_future();
+  if (const Status ok = send_view(tenant, request); !ok) {
+    promise.set_value(std::unexpected(ok.error()));
+  } else {
+    views_.emplace(last_view_, std::move(promise));
+  }
+  return future;
+}
+
+Status JobLink::send_view(std::uint32_t tenant, const std::string& request) {
+  if (const auto info = parts_.passes.enabled(tenant); !info) return std::unexpected(info.error());
+  if (request.size() > jobs::kMaxLineBytes)
+    return fail(ErrorCode::kInvalidArgument, "the request can have at most 4 KiB");
+  const auto connection = monitor_.connection();
+  if (!connection || monitor_.report().role() == jobs::link::Report::STANDBY) {
+    return fail(ErrorCode::kUnavailable,
+                "the active sluice-jobs is not on this router; use its router, or run `sluice job "
+                "list --tenant " +
+                    std::to_string(tenant) + '`');
+  }
+  jobs::link::ToDaemon message;
+  jobs::link::ViewRequest& sent = *message.mutable_view();
+  sent.set_number(++last_view_);
+  sent.set_tenant(tenant);
+  sent.set_request(request);
+  sent.set_shows_texts(!parts_.config.api.secrets_need_root);
+  if (socket_.send(*connection, message.SerializeAsString())) return {};
+  return fail(ErrorCode::kUnavailable, "sluice-jobs is not responding");
+}
+
+void JobLink::finish_view(const jobs::link::ViewReply& reply) {
+  auto waiting = views_.extract(reply.number());
+  if (waiting.empty()) return;
+  if (reply.code() == 0) return waiting.mapped().set_value(reply.text());
+  ErrorCode code = ErrorCode::kUnavailable;
+  if (reply.code() == std::to_underlying(jobs::Code::kNotFound)) code = ErrorCode::kNotFound;
+  if (reply.code() == std::to_underlying(jobs::Code::kInvalid)) code = ErrorCode::kInvalidArgument;
+  waiting.mapped().set_value(fail(code, without_controls(reply.text())));
 }
 
 }  // namespace sluice::controlplane

@@ -34,6 +34,9 @@ class JobLink {
   JobMonitor& monitor() { return monitor_; }
   // The future has the number of deleted jobs. Wait for it on another thread.
   std::future<Result<std::uint64_t>> delete_tenant(std::uint16_t tenant);
+  // Passes a read-only request to the daemon. Wait for its reply on another thread, and with a time
+  // limit.
+  std::future<Result<std::string>> view(std::uint32_t tenant, const std::string& request);
 
  private:
   void receive(std::uint64_t connection, std::string_view packet);
@@ -41,12 +44,16 @@ class JobLink {
   void write_settings(jobs::link::Settings& to) const;
   void issue_pass(const jobs::link::PassRequest& request, jobs::link::PassReply& to) const;
   void finish_deletion(std::uint64_t connection, const jobs::link::TenantDeletion& reply);
+  Status send_view(std::uint32_t tenant, const std::string& request);
+  void finish_view(const jobs::link::ViewReply& reply);
 
   Parts parts_;
   JobMonitor monitor_;
   // By connection and tenant.
   std::multimap<std::pair<std::uint64_t, std::uint32_t>, std::promise<Result<std::uint64_t>>>
       deletions_;
+  std::map<std::uint64_t, std::promise<Result<std::string>>> views_;  // The key is their number.
+  std::uint64_t last_view_ = 0;
   JobSocket socket_;
 };
 

@@ -5,7 +5,7 @@ api_headers = []
 api_messages = []
 api_services = []
 foreach name : ['capability', 'cluster', 'configuration', 'dead_letters', 'rules', 'selectors', 'sluice', 'store',
-  'verdicts', 'passes', 'revocations', 'load_test', 'calls', 'nics']
+  'verdicts', 'passes', 'revocations', 'load_test', 'calls', 'nics', 'jobs']
   generated = custom_target(name + '_proto', input: name + '.proto',
     output: [name + '.pb.cc', name + '.pb.h', name + '.grpc.pb.cc', name + '.grpc.pb.h'],
     command: [protoc, '--cpp_out=@OUTDIR@', '--grpc_out=@OUTDIR@',

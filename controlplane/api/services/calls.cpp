@@ -8,6 +8,7 @@
 #include "configuration.grpc.pb.h"
 #include "controlplane/api/services/services.hpp"
 #include "dead_letters.grpc.pb.h"
+#include "jobs.grpc.pb.h"
 #include "load_test.grpc.pb.h"
 #include "passes.grpc.pb.h"
 #include "revocations.grpc.pb.h"
@@ -145,6 +146,11 @@ struct Calls final : Front<api::Calls> {
   SLUICE_CALL(List, kObserves, "")
   SLUICE_CALL(Show, kObserves, "")
 };
+struct Jobs final : Front<api::Jobs> {
+  using Front::Front;
+  SLUICE_CALL(View, kObserves, "")
+  SLUICE_CALL(Storage, kReads, "")
+};
 struct Rules final : Front<api::Rules> {
   using Front::Front;
   SLUICE_CALL(List, kObserves, "")
@@ -214,9 +220,9 @@ struct Store final : Front<api::Store> {
 // Calls `visit` with a null pointer to each kind of front.
 template <class Visit>
 void for_each_front(const Visit& visit) {
-  using All =
-      std::tuple<Router*, Agents*, Forwarding*, Cluster*, Capabilities*, Rules*, Passes*,
-                 Selectors*, Configuration*, DeadLetters*, Revocations*, Store*, LoadTest*, Calls*>;
+  using All = std::tuple<Router*, Agents*, Forwarding*, Cluster*, Capabilities*, Rules*, Passes*,
+                         Selectors*, Configuration*, DeadLetters*, Revocations*, Store*, LoadTest*,
+                         Calls*, Jobs*>;
   std::apply([&](auto*... kind) { (visit(kind), ...); }, All{});
 }
 

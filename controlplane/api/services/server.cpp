@@ -19,6 +19,7 @@
 #include "controlplane/api/services/cluster_service.hpp"
 #include "controlplane/api/services/configuration_service.hpp"
 #include "controlplane/api/services/dead_letters_service.hpp"
+#include "controlplane/api/services/jobs_service.hpp"
 #include "controlplane/api/services/listener.hpp"
 #include "controlplane/api/services/load_test_service.hpp"
 #include "controlplane/api/services/passes_service.hpp"
@@ -101,6 +102,7 @@ struct ApiServer::Impl {
         store(control, subsystems, streams, stopping),
         capabilities(control, subsystems, streams),
         calls(control, subsystems),
+        jobs(control, subsystems),
         rules(control, subsystems),
         passes(control, subsystems),
         load_test(control, subsystems),
@@ -121,6 +123,7 @@ struct ApiServer::Impl {
   StoreService store;
   CapabilityService capabilities;
   CallsService calls;
+  JobsService jobs;
   RulesService rules;
   PassesService passes;
   LoadTestService load_test;
@@ -148,7 +151,7 @@ Result<std::unique_ptr<ApiServer>> ApiServer::create(const ApiOptions& options,
       &impl->router,    &impl->agents,        &impl->forwarding,   &impl->cluster,
       &impl->store,     &impl->capabilities,  &impl->rules,        &impl->passes,
       &impl->selectors, &impl->configuration, &impl->dead_letters, &impl->revocations,
-      &impl->load_test, &impl->calls};
+      &impl->load_test, &impl->calls,         &impl->jobs};
   if (auto ok = impl->full.open({options.socket, options.group, std::nullopt}, services); !ok)
     return std::unexpected(ok.error());
   // The router works without this socket, so a failure is only logged.

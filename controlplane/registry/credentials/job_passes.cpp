@@ -86,6 +86,13 @@ Result<std::string> JobPasses::for_job(std::uint32_t tenant, std::string_view su
   return agent::make_pass(job_passes::bytes_of(*key), std::move(claims));
 }
 
+bool JobPasses::is_revoked(std::string_view submitter) const {
+  const auto claims = agent::read_claims(submitter);
+  if (!claims || !tenants_.contains(claims->tenant)) return false;
+  return job_passes::revocation_of(revocations_, *claims) != nullptr ||
+         job_passes::find_key(tenants_.at(claims->tenant), claims->key) == nullptr;
+}
+
 // The pass is not `sealed`, so that the daemon can tell a plaintext caller what to do.
 Result<std::string> JobPasses::for_daemon(std::uint32_t tenant, std::uint64_t now_s) const {
   using job_passes::kDaemonPeriodS;

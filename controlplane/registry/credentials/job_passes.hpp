@@ -23,10 +23,12 @@ class JobPasses {
                               std::uint64_t now_s) const;
   Result<std::string> for_daemon(std::uint32_t tenant, std::uint64_t now_s) const;
   Result<std::string> for_operator(std::uint32_t tenant, std::uint64_t now_s);
-
- private:
+  // Returns whether the pass has been revoked or its key removed, even if it has also expired.
+  bool is_revoked(std::string_view submitter) const;
+  // Fails unless the tenant exists and has enabled jobs.
   Result<const TenantInfo*> enabled(std::uint32_t tenant) const;
 
+ private:
   const Tenants& tenants_;
   Revocations& revocations_;
 };

@@ -41,7 +41,7 @@ answered() {
 }
 is "the read-only socket refuses all calls but these" "$(answered)" "$(echo Agents/{List,Show} Calls/{List,Show} \
   Capabilities/{Explain,List,Show} Cluster/{Check,ListNodes} Configuration/{History,State} DeadLetters/List \
-  Forwarding/{ListLimits,ListPeers,ListPorts,ListTenants,LookupRoute} Passes/List \
+  Forwarding/{ListLimits,ListPeers,ListPorts,ListTenants,LookupRoute} Jobs/View Passes/List \
   Router/{Drops,ListTraces,Stats,Status} Rules/List)"
 check "a command is told why" refused 'this socket is read-only' \
   "$sluice" "${reading[@]}" agent add "$(agent eve)" 10.77.1.9:1 --tenant 1
