@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <array>
 #include <set>
+#include <span>
 #include <utility>
 
 #include "dataplane/gateway/agents/agent.hpp"
@@ -25,27 +26,39 @@ std::unexpected<Failure> rejection(std::string text, Refusal refusal = Refusal::
   return std::unexpected(refused(refusal, std::move(text)));
 }
 
+std::string time_json(std::uint64_t ms) {
+  return ms == 0 ? "null" : job_client::seconds_text(ms);
+}
+
+std::string error_json(const std::optional<agentlib::Failure>& error) {
+  return error ? to_json(failure_from(agentlib::Failure(*error))) : "null";
+}
+
 std::string status_json(const job_client::JobStatus& status) {
-  const auto time = [](std::uint64_t ms) {
-    return ms == 0 ? "null" : job_client::seconds_text(ms);
-  };
   auto json = JsonWriter::object();
   json.member("id", status.id).member("state", status.state).member("to", status.to);
-  json.member("attempt", status.attempt)
-      .raw("due", time(status.due_ms))
-      .raw("ends", time(status.ends_ms));
-  json.raw("error",
-           status.error ? to_json(failure_from(agentlib::Failure(*status.error))) : "null");
+  json.member("attempt", status.attempt).raw("due", time_json(status.due_ms));
+  json.raw("ends", time_json(status.ends_ms)).raw("error", error_json(status.error));
   if (!status.warning.empty()) json.member("warning", status.warning);
-  return json.take() + '\n';
+  if (!status.key.empty()) json.member("key", status.key);
+  if (status.size) json.member("size", *status.size);
+  if (status.submitted_ms != 0) json.raw("submitted", time_json(status.submitted_ms));
+  if (!status.obstacle.empty()) json.member("obstacle", status.obstacle);
+  if (status.history.empty()) return json.take();
+  json.key("history").begin_array();
+  for (const job_client::AttemptStatus& attempt : status.history) {
+    json.begin_object().member("attempt", attempt.number).member("worker", attempt.worker);
+    json.raw("started", time_json(attempt.started_ms)).raw("ended", time_json(attempt.ended_ms));
+    json.raw("error", error_json(attempt.error)).end_object();
+  }
+  return json.end_array().take();
 }
 
 class JobCall final : public Handler {
  public:
   JobCall(Exchange& exchange, const job_client::Request& request)
       : exchange_(exchange),
-        is_result_(request.op == "result"),
-        is_submission_(request.op == "submit"),
+        op_(request.op),
         operation_(request, exchange.clock().now_ns()),
         pause_(exchange.clock(), [this] { send(); }) {}
 
@@ -70,7 +83,7 @@ class JobCall final : public Handler {
   }
   // A client that waits for a result gets the status now, and asks another gateway.
   void on_drain() override {
-    if (!is_result_ || result_) return;
+    if (op_ != "result" || result_) return;
     operation_.expire(exchange_.clock().now_ns());
     send();
   }
@@ -95,16 +108,37 @@ class JobCall final : public Handler {
     auto reply = job_client::Reply::read(part.data, part.caller);
     if (!reply) return exchange_.fail(failure_from(std::move(reply.error())));
     if (!operation_.ends_with(*reply, exchange_.clock().now_ns())) return pause_.after(0);
-    const auto status = job_client::JobStatus::of(reply->fields);
+    if (op_ == "list") return write_page(*reply);
+    const auto status =
+        job_client::JobStatus::of(reply->fields, op_ == "status" ? reply->bytes : "");
     if (CallRecord* record = exchange_.record()) record->job = for_record(status.id);
-    if (is_result_ && !status.is_open())
+    if (op_ == "payload")
+      return exchange_.respond(200, type_of(reply->bytes), reply->bytes, std::array{kNoStore});
+    if (op_ == "result" && !status.is_open())
       return write_result(status, reply->bytes, reply->fields["chunks"]);
-    const bool is_accepted = is_result_ || is_submission_;
+    const bool is_accepted = op_ == "result" || op_ == "submit";
     const std::string location =
         std::string(exchange_.url()) + "/jobs/" + percent_encoded(status.id);
     const std::array headers{kNoStore, Header{"Location", location}};
-    exchange_.respond(is_accepted ? 202 : 200, kJson, status_json(status),
+    exchange_.respond(is_accepted ? 202 : 200, kJson, status_json(status) + '\n',
                       Headers(headers).first(is_accepted ? 2 : 1));
+  }
+
+  std::string_view type_of(std::string_view bytes) const {
+    const bool is_json = exchange_.request().accepts(kJson) && is_json_value(bytes);
+    return is_json ? kJson : "application/octet-stream";
+  }
+
+  void write_page(const job_client::Reply& reply) {
+    auto page = job_client::JobPage::of(reply);
+    if (!page) return exchange_.fail(failure_from(std::move(page.error())));
+    auto json = JsonWriter::object();
+    json.key("jobs").begin_array();
+    for (const job_client::JobStatus& job : page->jobs)
+      json.raw(status_json(job));
+    json.end_array().key("next");
+    page->next.empty() ? json.null() : json.value(page->next);
+    exchange_.respond(200, kJson, json.take() + '\n', std::array{kNoStore});
   }
 
   void write_result(const job_client::JobStatus& status, std::string_view bytes,
@@ -115,8 +149,7 @@ class JobCall final : public Handler {
   }
 
   Exchange& exchange_;
-  const bool is_result_;
-  const bool is_submission_;
+  const std::string op_;
   bool has_resent_ = false;
   job_client::Operation operation_;
   Timer pause_;
@@ -127,15 +160,17 @@ class JobCall final : public Handler {
 constexpr std::array kDaemonOptions{"key",      "delay",    "attempts", "attempt_timeout",
                                     "lifetime", "priority", "type"};
 constexpr std::array kGatewayOptions{"mode", "conversation", "timeout", "wait", "A2A-Version"};
+constexpr std::array kListOptions{"state", "to", "after", "limit"};
 
 // A mistyped delay or key must not yield a job that runs at once, or twice.
-std::optional<std::string> wrong_parameter(std::string_view query) {
+std::optional<std::string> wrong_parameter(std::string_view query,
+                                           std::span<const char* const> options) {
   for (std::set<std::string_view> seen; !query.empty();) {
     std::string_view pair = cut(query, '&');
     if (pair.empty()) continue;
     const std::string_view name = cut(pair, '=');
     const bool is_known =
-        std::ranges::count(kDaemonOptions, name) + std::ranges::count(kGatewayOptions, name) != 0;
+        std::ranges::count(options, name) + std::ranges::count(kGatewayOptions, name) != 0;
     if (!is_known || !seen.insert(name).second) return percent_encoded(name.substr(0, 40));
   }
   return std::nullopt;
@@ -148,7 +183,7 @@ Parsed read_submission(const HttpRequest& request) {
   if (address->member) return rejection("a job cannot name a replica of a capability; use /agent/");
   if (request.body.size() > jobs::kMaxPayloadBytes)
     return rejection("the payload of a job can have at most 15 MiB", Refusal::kTooLarge);
-  if (const auto name = wrong_parameter(request.query))
+  if (const auto name = wrong_parameter(request.query, kDaemonOptions))
     return rejection("the parameter '" + *name + "' is repeated, or is not an option of jobs");
   jobs::Fields fields{{"to", address->to}};
   if (const std::uint16_t type = a2a_version_of(request)) fields["type"] = std::to_string(type);
@@ -166,13 +201,26 @@ Parsed read_submission(const HttpRequest& request) {
   return job_client::Request{.op = "submit", .fields = std::move(fields), .bytes = request.body};
 }
 
+Parsed read_list(const HttpRequest& request) {
+  if (request.method != "GET" && request.method != "HEAD")
+    return rejection("use GET for this path", Refusal::kMethod);
+  if (const auto name = wrong_parameter(request.query, kListOptions))
+    return rejection("the parameter '" + *name + "' is repeated, or is not an option of this list");
+  job_client::Request list{.op = "list"};
+  for (const char* name : kListOptions)
+    if (auto value = request.parameter(name)) list.fields[name] = *std::move(value);
+  return list;
+}
+
 Parsed read_operation(const HttpRequest& request) {
+  if (request.path == kJobListPath) return read_list(request);
   std::string_view op = without_last_slash(std::string_view(request.path).substr(kJobsPath.size()));
   const auto id = parse_id(cut(op, '/'));
-  if (!id || !(op.empty() || op == "result" || op == "cancel" || op == "retry")) {
+  if (!id ||
+      !(op.empty() || op == "result" || op == "payload" || op == "cancel" || op == "retry")) {
     return rejection(
-        "the paths of a job are /jobs/ID, /jobs/ID/result, /jobs/ID/cancel and /jobs/ID/retry, "
-        "where ID is a UUID",
+        "the paths of jobs are /jobs, /jobs/ID, /jobs/ID/result, /jobs/ID/payload, "
+        "/jobs/ID/cancel and /jobs/ID/retry, where ID is a UUID",
         Refusal::kNotFound);
   }
   const std::string method(method_for(request.path));

@@ -194,7 +194,7 @@ Route route_of(std::string_view path) noexcept {
     return is_card ? serve_card : plain::serve;
   }
   if (path.starts_with("/all/") || path == "/publish" || path == "/affected") return plain::serve;
-  if (path.starts_with(kJobsPath)) return serve_job;
+  if (path == kJobListPath || path.starts_with(kJobsPath)) return serve_job;
   if (path == "/mcp" || path.starts_with("/mcp/")) return serve_mcp;
   return path == "/capabilities" || path == "/capabilities/" ? serve_capabilities : nullptr;
 }

@@ -15,6 +15,7 @@ std::unique_ptr<Handler> serve_mcp(Exchange& exchange);
 // Serves the paths below kJobsPath, and a POST to /any/ or /agent/ with mode=job.
 std::unique_ptr<Handler> serve_job(Exchange& exchange);
 inline constexpr std::string_view kJobsPath = "/jobs/";
+inline constexpr std::string_view kJobListPath = "/jobs";
 // Serves GET /capabilities, which lists what the client may call.
 std::unique_ptr<Handler> serve_capabilities(Exchange& exchange);
 // Serves an A2A agent card below /any/ or /agent/, or the JSON-RPC call for the extended card.

@@ -100,6 +100,39 @@ async def a_job_resumes_from_its_checkpoint(s):
     await slow.result().fails("timeout")
 
 
+@row(41, tenant=SEALED)
+async def a_submitter_reviews_its_jobs(s):
+    caller = await s.caller()
+    keys = [f"{s.capability} {name}" for name in ("ü&=", "b", "c")]
+    first, cancelled, last = [await submitted(caller, key=key) for key in keys]
+    await cancelled.ask("cancel").done()
+    await Call(caller, "durable", op="list", to=s.to).done(
+        text=f"{keys[0]}:{len(first.name)},{keys[2]}:{len(last.name)},")
+    await cancelled.ask("payload").done(text=cancelled.name)
+    await cancelled.submit().done(text=cancelled.id)
+    await caller.warns("nothing will run")
+
+
+@row(42, 44, lasts_s=3, tenant=SEALED)
+async def a_handler_decides_when_its_job_is_repeated(s):
+    caller, server = await s.both()
+    job = await submitted(caller, attempt_timeout=300_000)
+    run = await job.runs(server)
+    assert 200_000 < int(run.message.time_left) <= 300_000
+    await Call(server, "retry_delay", job=job.name, delay=900_000).done()
+    run.tell("fail", text="later", code=429)
+
+    async def due():
+        status = await job.ask("status").done()
+        return status.state == "waiting" and int(status.due)
+    assert 800 < await s.eventually("the job waits", due) / 1000 - time.time() < 901
+    for part in "result", "checkpoint":
+        job = await submitted(caller)
+        (await job.runs(server)).tell("oversize", text=part)
+        await job.result().fails("refused", code=413)
+        await job.ask("status").done(state="failed", attempt=1)
+
+
 @row(45, tenant=SEALED, together=True)
 async def a_superseded_attempt_cannot_save(s):
     """An SDK refuses such a save itself, so this row sends the request by hand."""

@@ -31,6 +31,11 @@ async def read_events(order, response):
 
 
 async def say_job(order, response):
+    if order["op"] == "payload":
+        return say("done", id=order["id"], text=await response.text("utf-8"))
+    if order["op"] == "list":
+        jobs = (await response.json())["jobs"]
+        return say("done", id=order["id"], text="".join(f"{job['key']}:{job['size']}," for job in jobs))
     if order["op"] == "result" and response.status == 200:
         return say("done", id=order["id"], text=await response.text("utf-8"), sender=response.headers["Sluice-From"])
     status = await response.json()
@@ -50,8 +55,10 @@ def route_of(order):
         return "POST", "/publish"
     if "of" in order:
         op = order["op"]
-        return "GET" if op in ("status", "result") else "POST", f"/jobs/{order['of']}/{op}".removesuffix("/status")
+        return "POST" if op in ("cancel", "retry") else "GET", f"/jobs/{order['of']}/{op}".removesuffix("/status")
     to = order["to"]
+    if order.get("op") == "list":
+        return "GET", f"/jobs?state=waiting&to={to}"
     return "POST", {"@": "/any/" + to[1:], "*": "/all/" + to[1:]}.get(to[0], "/agent/" + to)
 
 

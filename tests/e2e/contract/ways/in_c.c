@@ -166,6 +166,7 @@ static int begin_call(Order* order, const sluice_message* parent) {
 static int job_operation(const Order* order, sluice_job_info* info, sluice_message** result, sluice_error* error) {
   const char* id = field(order, "of");
   if (has(order, "op", "result")) return sluice_job_result(agent, id, number(order, "timeout"), result, error);
+  if (has(order, "op", "payload")) return sluice_job_payload(agent, id, result, error);
   if (has(order, "op", "status")) return sluice_job_status(agent, id, info, error);
   if (has(order, "op", "cancel")) return sluice_job_cancel(agent, id, info, error);
   if (has(order, "op", "retry")) return sluice_job_retry(agent, id, info, error);
@@ -176,11 +177,26 @@ static int job_operation(const Order* order, sluice_job_info* info, sluice_messa
   return sluice_job_submit(agent, &call, &options, info, error);
 }
 
+static int add_job(void* text, const sluice_job_entry* job) {
+  const size_t used = strlen(text);
+  snprintf((char*)text + used, 1000 - used, "%s:%llu,", job->key, (unsigned long long)job->size);
+  return 0;
+}
+
+static void list_jobs(const Order* order) {
+  char text[1000] = "";
+  sluice_error error;
+  if (sluice_job_list(agent, SLUICE_JOB_WAITING, field(order, "to"), add_job, text, &error))
+    say_error("failed", field(order, "id"), &error);
+  else begin("done", "id", field(order, "id")), put("text", text), end();
+}
+
 static void* durable(void* order) {
   static const char* const states[] = {"", "waiting", "running", "done", "failed", "cancelled"};
   sluice_job_info info;
   sluice_message* result = NULL;
   sluice_error error;
+  if (has(order, "op", "list")) return list_jobs(order), NULL;
   if (job_operation(order, &info, &result, &error)) return say_error("failed", field(order, "id"), &error), NULL;
   if (result) return say_message("done", order, result), sluice_free(result), NULL;
   begin("done", "id", field(order, "id"));
@@ -194,7 +210,8 @@ static void checkpoint(const Order* order, const sluice_message* message) {
   const char* text = field(order, "text");
   sluice_message* found = NULL;
   sluice_error error;
-  if (text ? sluice_job_save(message, text, strlen(text), &error) : sluice_job_load(message, &found, &error))
+  if (is(order, "retry_delay") ? sluice_job_set_retry_delay(message, number(order, "delay"), &error) :
+      text ? sluice_job_save(message, text, strlen(text), &error) : sluice_job_load(message, &found, &error))
     say_error("failed", field(order, "id"), &error);
   else say_message("done", order, found), sluice_free(found);
 }
@@ -250,8 +267,14 @@ static void handle(const char* job, const sluice_message* message) {
       last = SLUICE_PART | SLUICE_LAST;
     } else if (is(order, "fail")) {
       return (void)sluice_fail(agent, message, (int32_t)number(order, "code"), text, strlen(text), NULL);
-    } else if (is(order, "load") || is(order, "save")) {
+    } else if (is(order, "load") || is(order, "save") || is(order, "retry_delay")) {
       checkpoint(order, message);
+    } else if (is(order, "oversize")) {
+      static char huge[17 << 20];
+      sluice_error error = {0};
+      if (has(order, "text", "result")) sluice_reply(agent, message, huge, sizeof huge, 0, &error);
+      else sluice_job_save(message, huge, sizeof huge, &error);
+      return (void)sluice_fail(agent, message, error.reason == SLUICE_TOO_LARGE ? 413 : 0, "", 0, NULL);
     } else if (is(order, "block")) {
       begin("blocked", "job", job), end();
       for (;;) pause();

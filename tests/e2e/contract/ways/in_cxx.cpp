@@ -127,7 +127,14 @@ Fields durable(sluice::Agent& agent, const Order& order) {
     if (order.has("key")) options.key = order.text("key");
     return {{"text", agent.submit(order.text("to"), order.text("data"), options).id()}};
   }
+  if (op == "list") {
+    std::string text;
+    for (const auto& job : agent.jobs({SLUICE_JOB_WAITING, order.text("to")}))
+      text += job.key + ':' + std::to_string(job.size) + ',';
+    return {{"text", text}};
+  }
   const sluice::Job job = agent.job(order.text("of"));
+  if (op == "payload") return {{"text", std::string(job.payload().text())}};
   if (op == "result") {
     const sluice::Message result = job.result(call.timeout);
     return {{"text", std::string(result.text())}, {"sender", result.sender()}};
@@ -147,7 +154,8 @@ Fields durable(sluice::Agent& agent, const Order& order) {
 
 Fields checkpoint(const sluice::JobAttempt& attempt, const Order& order) {
   if (order.what == "load") return {{"text", attempt.load().value_or("")}};
-  attempt.save(order.text("text"));
+  if (order.what == "save") attempt.save(order.text("text"));
+  if (order.what == "retry_delay") attempt.set_retry_delay(Milliseconds(order.number("delay")));
   return {};
 }
 
@@ -331,9 +339,15 @@ class Program {
     if (job.compare(0, 4, "echo") == 0) return job;
     while (const std::optional<Order> order = next_order(job, message)) {
       if (order->what == "reply") return order->text("text");
+      if (attempt && order->what == "oversize") {
+        std::string huge(17 << 20, 'x');
+        if (order->text("text") == "result") return huge;
+        attempt->save(huge);
+      }
       if (order->what == "part" && parts != nullptr) {
         parts->write(order->text("text"));
-      } else if (attempt && (order->what == "load" || order->what == "save")) {
+      } else if (attempt &&
+                 (order->what == "load" || order->what == "save" || order->what == "retry_delay")) {
         report_fields(checkpoint, *attempt, *order);
       } else {
         follow(*order, message);

@@ -60,6 +60,11 @@ async function durable(order) {
   if (op === 'submit') {
     return {text: (await agent.submit(order.to, order.data, {...options, ...contextOf(order), key, conversation})).id};
   }
+  if (op === 'list') {
+    let listed = '';
+    for await (const job of agent.jobs({state: 'waiting', to: order.to})) listed += `${job.key}:${job.size},`;
+    return {text: listed};
+  }
   const {text, sender, state, attempt, to, due, ends, error} = await agent.job(order.of)[op](options);
   return {text, sender, state, attempt, to, due: due?.getTime(), ends: ends?.getTime(), error: error?.message};
 }
@@ -100,6 +105,9 @@ async function* inParts(message) {
       else if (order.what === 'reply') return yield order.text;
       else if (order.what === 'part') yield order.text;
       else if (['load', 'save'].includes(order.what)) await reportFields(order, checkpoint(order, message));
+      else if (order.what === 'retry_delay') await reportFields(order, message.job.setRetryDelay(+order.delay));
+      else if (order.what === 'oversize' && order.text === 'result') return yield 'x'.repeat(17 << 20);
+      else if (order.what === 'oversize') await message.job.save('x'.repeat(17 << 20));
       else await follow(order);
     }
   } finally {

@@ -64,6 +64,8 @@ def job_operation(agent, order):
 
 
 def checkpoint_operation(message, order):
+    if order["what"] == "retry_delay":
+        return message.job.set_retry_delay(int(order["delay"]) / 1000)
     return message.job.load() if order["what"] == "load" else message.job.save(order["text"])
 
 

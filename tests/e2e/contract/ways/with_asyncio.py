@@ -46,7 +46,10 @@ class Program:
             while (order := await self.jobs[job].get())["what"] != "reply":
                 if order["what"] == "part":
                     yield order["text"]
-                elif order["what"] in ("load", "save"):
+                elif order["what"] == "oversize":
+                    yield "x" * (17 << 20) if order["text"] == "result" else await message.job.save(bytes(17 << 20))
+                    return
+                elif order["what"] in ("load", "save", "retry_delay"):
                     with shared.reported(order) as fields:
                         fields.update(shared.fields_of(await shared.checkpoint_operation(message, order)))
                 else:
@@ -94,6 +97,10 @@ class Program:
 
     async def durable(self, order):
         with shared.reported(order) as fields:
+            if order["op"] == "list":
+                jobs = self.agent.jobs(state="waiting", to=order["to"])
+                fields["text"] = "".join([f"{job.key}:{job.size}," async for job in jobs])
+                return
             fields.update(shared.fields_of(await shared.job_operation(self.agent, order)))
 
     async def want(self, order):

@@ -57,7 +57,10 @@ class Program:
                     continue
                 if order["what"] in ("part", "reply"):
                     yield order["text"]
-                elif order["what"] in ("load", "save"):
+                elif order["what"] == "oversize":
+                    yield "x" * (17 << 20) if order["text"] == "result" else message.job.save(bytes(17 << 20))
+                    return
+                elif order["what"] in ("load", "save", "retry_delay"):
                     with shared.reported(order) as fields:
                         fields.update(shared.fields_of(shared.checkpoint_operation(message, order)))
                 else:
@@ -93,6 +96,10 @@ class Program:
 
     def durable(self, order):
         with shared.reported(order) as fields:
+            if order["op"] == "list":
+                jobs = self.agent.jobs(state="waiting", to=order["to"])
+                fields["text"] = "".join([f"{job.key}:{job.size}," for job in jobs])
+                return
             fields.update(shared.fields_of(shared.job_operation(self.agent, order)))
 
     def want(self, order):

@@ -119,6 +119,20 @@ TEST_F(JobRoutes, BadRequestsReachNoDaemon) {
   EXPECT_TRUE(fleet.calls.empty());
 }
 
+TEST_F(JobRoutes, AListHasPagesAndAStatusItsHistory) {
+  const auto& list = send({"GET", "/jobs", "state=failed&after=7"});
+  EXPECT_EQ(fleet.calls.back().payload, "op=list&after=7&state=failed\n");
+  answer("next=9\nid=a&key=k&size=0\nid=b\n");
+  EXPECT_THAT(list.body, HasSubstr(R"("key":"k","size":0},{"id":"b")"));
+  EXPECT_THAT(list.body, HasSubstr(R"(}],"next":"9"})"));
+  const auto& status = send({"GET", kPath});
+  answer("state=running\nattempt=1&worker=w&started=5\n");
+  EXPECT_THAT(status.body,
+              HasSubstr(R"([{"attempt":1,"worker":"w","started":5.000,"ended":null,)"));
+  EXPECT_EQ(send({"GET", "/jobs", "op=delete"}).status, 400U);
+  EXPECT_EQ(send({"POST", "/jobs"}).status, 405U);
+}
+
 TEST(JobUsers, AreDeniedAndLogged) {
   toy::sign_in_test::Gateway gateway;
   for (const std::string& request :
