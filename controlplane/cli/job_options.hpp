@@ -10,6 +10,8 @@ inline constexpr Parameter kJobId[] = {{"ID", Kind::kId, "id of the job"}};
 inline constexpr Parameter kJobIds[] = {{"ID", Kind::kId, "id of a job", false, true}};
 inline constexpr Parameter kJobIdsOrFilter[] = {
     {"ID", Kind::kId, "id of a job; omit it to select jobs with --state and --to", true, true}};
+inline constexpr Parameter kJobDestination[] = {
+    {"DESTINATION", Kind::kText, "capability, pattern or agent, such as @report/build"}};
 
 inline constexpr Option kJobFile{
     "file", "FILE", Form::kValue, Kind::kFile,
@@ -32,6 +34,12 @@ inline constexpr Option kJobsInState{
     "select the jobs in this state: waiting, running, done, failed or cancelled"};
 inline constexpr Option kJobsTo{"to", "DESTINATION", Form::kValue, Kind::kText,
                                 "select the jobs with this destination, such as @report/build"};
+inline constexpr Option kJobsRevoked{
+    "revoked", "", Form::kFlag, Kind::kText,
+    "select the jobs whose pass has been revoked, or whose tenant key has been removed"};
+inline constexpr Option kJobReadOnly{
+    "read-only", "", Form::kFlag, Kind::kText,
+    "with --tenant: ask this router's sluice-jobs without an operator's pass, as the console does"};
 
 inline constexpr Option kJobSubmitOptions[] = {
     kJobFile,
@@ -61,16 +69,26 @@ inline constexpr Option kJobResultOptions[] = {
     kJobTenant,
     {"timeout", "SECONDS", Form::kValue, Kind::kDuration,
      "give up after this time, which does not cancel the job; default: wait until the job ends"}};
-inline constexpr Option kJobShowOptions[] = {kJobFile, kJobTenant, kJobWait, kJobTimeout};
+inline constexpr Option kJobShowOptions[] = {kJobFile, kJobTenant, kJobReadOnly, kJobWait,
+                                             kJobTimeout};
 inline constexpr Option kJobListOptions[] = {
+    kJobsInState, kJobsTo,
+    kJobsRevoked, {"limit", "N", Form::kValue, Kind::kCount, "show at most this many jobs"},
+    kJobFile,     kJobTenant,
+    kJobReadOnly, kJobWait,
+    kJobTimeout};
+inline constexpr Option kJobChangeOptions[] = {kJobsInState, kJobsTo,  kJobsRevoked, kJobFile,
+                                               kJobTenant,   kJobWait, kJobTimeout};
+inline constexpr Option kJobRetryOptions[] = {
     kJobsInState,
     kJobsTo,
-    {"limit", "N", Form::kValue, Kind::kCount, "show at most this many jobs"},
+    {"skip-revoked", "", Form::kFlag, Kind::kText,
+     "leave out the jobs whose pass has been revoked, or whose tenant key has been removed"},
     kJobFile,
     kJobTenant,
     kJobWait,
     kJobTimeout};
-inline constexpr Option kJobChangeOptions[] = {kJobsInState, kJobsTo,  kJobFile,
-                                               kJobTenant,   kJobWait, kJobTimeout};
+inline constexpr Option kJobPayloadOptions[] = {kJobFile, kJobWait, kJobTimeout};
+inline constexpr Option kJobPauseOptions[] = {kJobTenant, kJobWait, kJobTimeout};
 
 }  // namespace sluice::cli

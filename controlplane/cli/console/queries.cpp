@@ -17,6 +17,7 @@ struct Query {
   std::string_view verb;
   std::string_view argument = {};
   std::array<std::string_view, 5> options = {};
+  std::string_view flag = {};  // The query always has this option.
 };
 
 constexpr Query kQueries[] = {
@@ -42,6 +43,8 @@ constexpr Query kQueries[] = {
     {"rule", "list"},
     {"dead", "list", "", {"limit"}},
     {"config", "history", "revision", {"changes"}},
+    {"job", "list", "", {"tenant", "state", "to", "limit"}, "--read-only"},
+    {"job", "show", "id", {"tenant"}, "--read-only"},
 };
 
 constexpr std::uint64_t kMostRows = 1000;
@@ -99,6 +102,7 @@ Result<std::vector<std::string>> words_of(std::string_view query, const Pairs& p
     if (option->form != Form::kFlag) options.push_back(value);
   }
   words.insert(words.end(), options.begin(), options.end());
+  if (!known->flag.empty()) words.emplace_back(known->flag);
   if (!like_options.empty()) words.emplace_back("--");
   words.insert(words.end(), like_options.begin(), like_options.end());
   return words;

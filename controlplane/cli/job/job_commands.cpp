@@ -1,4 +1,4 @@
-// job submit, result, show, list, cancel, retry and delete
+// The commands of `sluice job`.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -48,7 +48,8 @@ Outcome apply_to_ids(Context& c, std::string_view op) {
           return;
         }
         const auto job = JobStatus::of(
-            op == "delete" ? jobs::Fields{{"id", id}, {"state", "deleted"}} : reply->fields);
+            op == "delete" ? jobs::Fields{{"id", id}, {"state", "deleted"}} : reply->fields,
+            reply->bytes);
         if (warning.empty()) warning = job.warning;
         if (c.json) {
           write_status(json.begin_object(), job).end_object();
@@ -72,8 +73,19 @@ bool is_changed_by(const Invocation& args, std::string_view op, const JobStatus&
   return op == "delete" || job.state == "failed" || job.state == "cancelled";
 }
 
+std::string revoked_text(const Invocation& args, std::uint64_t count) {
+  if (count == 0) return {};
+  const char* effect = args.has("skip-revoked") ? "were left out"
+                       : args.has("tenant")
+                           ? "keep that pass and fail again; --skip-revoked leaves them out"
+                           : "now run with your pass; --skip-revoked leaves them out";
+  return fmt::format("{} came from a revoked pass; such jobs {}", counted(count, "job"), effect);
+}
+
 Outcome apply_to_matches(Context& c, std::string_view op, std::string_view participle) {
   std::uint64_t changed = 0;
+  std::uint64_t revoked = 0;
+  bool knows_passes = true;
   std::string warning;
   const auto count = [&](const std::string& /*id*/, const Result<Reply>& reply) {
     if (!reply) return;  // The job was deleted after it was listed.
@@ -83,29 +95,56 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
   };
   Session session(c);
   Progress progress(c, monotonic_ns());
-  const auto ok = session.each_page([&](std::span<const JobStatus> page) -> Result<bool> {
+  const auto apply = [&](const JobPage& page) -> Result<bool> {
     if (progress.due(monotonic_ns())) progress.print(counted(changed, "job"));
     std::vector<std::string> ids;
-    for (const JobStatus& job : page)
-      if (is_changed_by(c.args, op, job)) ids.push_back(job.id);
+    for (const JobStatus& job : page.jobs) {
+      if (!is_changed_by(c.args, op, job)) continue;
+      knows_passes &= job.is_revoked.has_value();
+      if (job.is_revoked == true) ++revoked;
+      if (job.is_revoked != true || !c.args.has("skip-revoked")) ids.push_back(job.id);
+    }
     if (auto done = session.perform_each(op, ids, count); !done)
       return std::unexpected(done.error());
     return true;
-  });
+  };
+  const auto ok = session.each_page(apply, op == "retry");
   progress.clear();
   if (ok || changed != 0) {
-    c.print(c.json ? JsonWriter().begin_object().member(participle, changed).end_object().take()
+    JsonWriter json;
+    json.begin_object().member(participle, changed);
+    if (op == "retry" && knows_passes) json.member("revoked", revoked);
+    c.print(c.json ? json.end_object().take()
                    : fmt::format("{} {}\n", participle, counted(changed, "job")));
   }
+  if (op == "retry")
+    print_warning(c, knows_passes ? revoked_text(c.args, revoked) : kUncheckedPasses);
   print_warning(c, warning);
   return ok ? Outcome(kDone) : std::unexpected(ok.error());
 }
 
 Outcome change(Context& c, std::string_view op, std::string_view participle) {
-  const bool has_filter = c.args.has("state") || c.args.has("to");
+  const bool has_filter = c.args.has("state") || c.args.has("to") || c.args.has("revoked");
+  if (!has_filter && c.args.has("skip-revoked"))
+    return wrong_usage("--skip-revoked needs --state or --to");
   if (has_filter == c.args.has("ID"))
     return wrong_usage("specify the jobs either by their ids, or with --state and --to");
   return has_filter ? apply_to_matches(c, op, participle) : apply_to_ids(c, op);
+}
+
+Outcome pause_or_resume(Context& c, std::string_view op) {
+  if (!c.args.has("tenant"))
+    return wrong_usage("a pause affects the jobs of all services, so this command needs --tenant");
+  Session session(c);
+  const auto reply = session.perform(op, {{"to", c.args.text("DESTINATION")}});
+  if (!reply) return std::unexpected(reply.error());
+  const auto paused = JobPage::of(*reply).value_or(JobPage()).paused;
+  if (c.json) {
+    c.print(JsonWriter().begin_object().list("paused", paused).end_object().take());
+  } else {
+    c.print(paused.empty() ? "nothing is paused\n" : paused_text(paused));
+  }
+  return kDone;
 }
 
 }  // namespace
@@ -158,8 +197,10 @@ Outcome job_list(Context& c) {
   std::vector<job::JobStatus> rows;
   constexpr const char* kJsonHead = "{\"jobs\": [\n ";
   job::Session session(c);
-  const auto ok = session.each_page([&](std::span<const job::JobStatus> page) {
-    for (const auto& status : page) {
+  std::vector<std::string> paused;
+  const auto ok = session.each_page([&](const job::JobPage& page) {
+    paused = page.paused;
+    for (const auto& status : page.jobs) {
       if (++seen > limit) return false;
       if (c.json) {
         c.print((seen == 1 ? kJsonHead : ",") +
@@ -174,10 +215,15 @@ Outcome job_list(Context& c) {
   if (!rows.empty()) c.print(job::table_text(rows, c.paint));
   if (!ok) return std::unexpected(ok.error());
   if (c.json) {
-    c.print(fmt::format("{}], \"more\": {}}}\n", seen == 0 ? kJsonHead : "", seen > limit));
-  } else if (seen == 0 || seen > limit) {
-    c.print(seen == 0 ? "no jobs\n" : "there are more jobs; raise --limit to see them\n");
+    auto end = JsonWriter::object();
+    const std::string rest =
+        paused.empty() ? "}" : ", " + end.list("paused", paused).take().substr(1);
+    c.print(fmt::format("{}], \"more\": {}{}\n", seen == 0 ? kJsonHead : "", seen > limit, rest));
+    return kDone;
   }
+  if (seen == 0 || seen > limit)
+    c.print(seen == 0 ? "no jobs\n" : "there are more jobs; raise --limit to see them\n");
+  c.print(job::paused_text(paused));
   return kDone;
 }
 
@@ -195,6 +241,32 @@ Outcome job_retry(Context& c) {
 
 Outcome job_delete(Context& c) {
   return job::change(c, "delete", "deleted");
+}
+
+Outcome job_payload(Context& c) {
+  if (auto ok = check_agent_is_given(c); !ok) return std::unexpected(ok.error());
+  job::Session session(c);
+  const auto reply = session.perform("payload", {{"id", c.args.text("ID")}});
+  if (!reply) return std::unexpected(reply.error());
+  if (!c.json) {
+    print_reply(c, reply->bytes);
+    return kDone;
+  }
+  const auto status = job::JobStatus::of(reply->fields);
+  JsonWriter json;
+  json.begin_object().member("id", status.id).member("type", std::uint32_t{status.type});
+  json.member("bytes", std::uint64_t{reply->bytes.size()});
+  write_reply(json, reply->bytes, "payload");
+  c.print(json.end_object().take());
+  return kDone;
+}
+
+Outcome job_pause(Context& c) {
+  return job::pause_or_resume(c, "pause");
+}
+
+Outcome job_resume(Context& c) {
+  return job::pause_or_resume(c, "resume");
 }
 
 }  // namespace sluice::cli

@@ -31,6 +31,10 @@ Result<OpenAgent> Session::open_as_operator() const {
 
 Status Session::connect() {
   const bool is_operator = c_.args.has("tenant");
+  if (c_.args.has("read-only")) {
+    if (is_operator && !c_.args.has("file")) return {};
+    return wrong_usage("--read-only needs --tenant, and cannot be combined with --file");
+  }
   if (agent_ && (!is_operator || monotonic_ns() - opened_ns_ < kPassUsedForNs)) return {};
   if (!is_operator) {
     if (auto ok = check_agent_is_given(c_); !ok)
@@ -55,7 +59,20 @@ job_client::Request Session::request_for(std::string_view op, jobs::Fields field
           .wait_ms = std::max(option_ms(c_, "wait"), 1U)};
 }
 
-Result<Reply> Session::call(const job_client::Request& request) const {
+Result<Reply> Session::view(const job_client::Request& request) {
+  api::ViewJobsRequest question;
+  question.set_tenant(static_cast<std::uint32_t>(c_.args.number("tenant")));
+  question.set_request(std::string(job_client::Operation(request, 0).next_call(0).payload));
+  const auto answer = c_.client.call(question);
+  if (!answer) return std::unexpected(answer.error());
+  std::string_view rest = viewed_ = answer->reply();
+  auto fields = jobs::take_line(rest);
+  if (!fields) return fail(ErrorCode::kCorrupt, "the reply of sluice-jobs is malformed");
+  return Reply{.fields = *std::move(fields), .bytes = rest};
+}
+
+Result<Reply> Session::call(const job_client::Request& request) {
+  if (c_.args.has("read-only")) return view(request);
   const std::string traceparent = c_.args.text("traceparent");
   sluice_call base{};
   base.flags = SLUICE_TRACEPARENT;
@@ -96,11 +113,12 @@ Result<Reply> Session::await_result(const std::string& id) {
 
 Status Session::perform_each(std::string_view op, std::span<const std::string> ids,
                              const TakeReply& take) {
+  const std::size_t at_once = c_.args.has("read-only") ? 1 : kConcurrentOperations;
   Status ok;
   while (ok && !ids.empty() && c_.can_print()) {
     if (ok = connect(); !ok) break;
     std::vector<std::future<Result<Reply>>> replies;
-    for (const std::string& id : ids.first(std::min(ids.size(), kConcurrentOperations)))
+    for (const std::string& id : ids.first(std::min(ids.size(), at_once)))
       replies.push_back(std::async([this, op, id] { return call(request_for(op, {{"id", id}})); }));
     for (std::size_t i = 0; i < replies.size(); ++i) {
       const auto reply = replies[i].get();
@@ -115,24 +133,40 @@ Status Session::perform_each(std::string_view op, std::span<const std::string> i
   return ok;
 }
 
-Status Session::each_page(const std::function<Result<bool>(std::span<const JobStatus>)>& take) {
+Result<JobPage> Session::read_page(jobs::Fields query, bool checks_passes) {
+  if (checks_passes) query["check_passes"] = "1";
+  auto reply = perform("list", query);
+  // The daemon of release 0.5.0 rejects that field.
+  if (!reply && reply.error().code() == ErrorCode::kInvalidArgument &&
+      query.erase("check_passes") != 0)
+    reply = perform("list", query);
+  if (!reply) return std::unexpected(reply.error());
+  auto page = JobPage::of(*reply);
+  if (!page) return fail(ErrorCode::kCorrupt, page.error().text);
+  return std::move(*page);
+}
+
+Status Session::each_page(const std::function<Result<bool>(const JobPage&)>& take,
+                          bool checks_passes) {
+  const bool needs_passes = c_.args.has("revoked") || c_.args.has("skip-revoked");
   jobs::Fields query;
   for (const char* name : {"state", "to"})
     if (c_.args.has(name)) query[name] = c_.args.text(name);
   for (;;) {
-    const auto reply = perform("list", query);
-    if (!reply) return std::unexpected(reply.error());
-    std::vector<JobStatus> page;
-    for (std::string_view lines = reply->bytes; !lines.empty();) {
-      const auto fields = jobs::take_line(lines);
-      if (!fields) return fail(ErrorCode::kCorrupt, "the list from sluice-jobs is malformed");
-      page.push_back(JobStatus::of(*fields));
+    auto page = read_page(query, checks_passes || needs_passes);
+    if (!page) return std::unexpected(page.error());
+    // An unanswered check takes seconds, so it is not repeated for the next page.
+    if (std::ranges::any_of(page->jobs,
+                            [](const auto& job) { return !job.is_revoked.has_value(); })) {
+      if (needs_passes) return fail(ErrorCode::kUnavailable, kUncheckedPasses);
+      checks_passes = false;
     }
-    const auto goes_on = take(page);
+    if (c_.args.has("revoked"))
+      std::erase_if(page->jobs, [](const JobStatus& job) { return job.is_revoked != true; });
+    const auto goes_on = take(*page);
     if (!goes_on) return std::unexpected(goes_on.error());
-    const auto next = reply->fields.find("next");
-    if (!*goes_on || next == reply->fields.end()) return {};
-    query["after"] = next->second;
+    if (!*goes_on || page->next.empty()) return {};
+    query["after"] = page->next;
   }
 }
 

@@ -15,8 +15,13 @@
 
 namespace sluice::cli::job {
 
+using job_client::JobPage;
 using job_client::JobStatus;
 using job_client::Reply;
+
+inline constexpr const char* kUncheckedPasses =
+    "sluice-jobs cannot tell which jobs came from a revoked pass; it needs a running control "
+    "plane, and both need release 0.6.0";
 
 // Errors are kNotFound for an unknown job, and kTimeout if a submission may have been stored.
 class Session {
@@ -31,19 +36,26 @@ class Session {
   // replies in order. Any error but an unknown job ends the run, after the operations in flight.
   using TakeReply = std::function<void(const std::string& id, const Result<Reply>& reply)>;
   Status perform_each(std::string_view op, std::span<const std::string> ids, const TakeReply& take);
-  // Lists the jobs that match --state and --to, until `take` fails or returns false.
-  Status each_page(const std::function<Result<bool>(std::span<const JobStatus>)>& take);
+  // Lists the jobs that match --state, --to and --revoked, until `take` fails or returns false.
+  // With `checks_passes`, the jobs have `is_revoked` if the daemon can find that out.
+  Status each_page(const std::function<Result<bool>(const JobPage&)>& take,
+                   bool checks_passes = false);
 
  private:
   Status connect();
   Result<OpenAgent> open_as_operator() const;
-  Result<Reply> call(const job_client::Request& request) const;  // any thread
+  // Any thread may call this, except with --read-only.
+  Result<Reply> call(const job_client::Request& request);
+  // Asks through the control plane, for --read-only. The reply is valid until the next one.
+  Result<Reply> view(const job_client::Request& request);
+  Result<JobPage> read_page(jobs::Fields query, bool checks_passes);
   job_client::Request request_for(std::string_view op, jobs::Fields fields) const;
 
   const Context& c_;
   UniqueFd turn_;
   DeferredSigpipe sigpipe_;
   OpenAgent agent_;
+  std::string viewed_;
   std::uint64_t opened_ns_ = 0;
 };
 

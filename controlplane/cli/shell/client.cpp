@@ -9,6 +9,7 @@
 #include "configuration.grpc.pb.h"
 #include "controlplane/cli/shell/text.hpp"
 #include "dead_letters.grpc.pb.h"
+#include "jobs.grpc.pb.h"
 #include "load_test.grpc.pb.h"
 #include "passes.grpc.pb.h"
 #include "revocations.grpc.pb.h"
@@ -112,6 +113,7 @@ struct Client::Stubs {
         Capabilities(api::Capabilities::NewStub(channel)),
         Calls(api::Calls::NewStub(channel)),
         Passes(api::Passes::NewStub(channel)),
+        Jobs(api::Jobs::NewStub(channel)),
         LoadTest(api::LoadTest::NewStub(channel)),
         Revocations(api::Revocations::NewStub(channel)),
         Rules(api::Rules::NewStub(channel)),
@@ -129,6 +131,7 @@ struct Client::Stubs {
   std::unique_ptr<api::Capabilities::Stub> Capabilities;
   std::unique_ptr<api::Calls::Stub> Calls;
   std::unique_ptr<api::Passes::Stub> Passes;
+  std::unique_ptr<api::Jobs::Stub> Jobs;
   std::unique_ptr<api::LoadTest::Stub> LoadTest;
   std::unique_ptr<api::Revocations::Stub> Revocations;
   std::unique_ptr<api::Rules::Stub> Rules;

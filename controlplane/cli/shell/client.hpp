@@ -12,6 +12,7 @@
 #include "cluster.pb.h"
 #include "configuration.pb.h"
 #include "dead_letters.pb.h"
+#include "jobs.pb.h"
 #include "load_test.pb.h"
 #include "passes.pb.h"
 #include "revocations.pb.h"
@@ -69,6 +70,8 @@
   X(Capabilities, Drain, DrainAgentRequest, DrainAgentReply)                              \
   X(Calls, List, ListServicesRequest, ListServicesReply)                                  \
   X(Calls, Show, ShowServiceRequest, ShowServiceReply)                                    \
+  X(Jobs, View, ViewJobsRequest, ViewJobsReply)                                           \
+  X(Jobs, Storage, JobStorageRequest, JobStorageReply)                                    \
   X(Revocations, Revoke, RevokeRequest, RevokeReply)                                      \
   X(Passes, Retire, RetirePassRequest, RetirePassReply)                                   \
   X(Passes, Renew, RenewPassRequest, CreatePassReply)                                     \

@@ -156,6 +156,9 @@ Outcome job_list(Context& c);
 Outcome job_cancel(Context& c);
 Outcome job_retry(Context& c);
 Outcome job_delete(Context& c);
+Outcome job_payload(Context& c);
+Outcome job_pause(Context& c);
+Outcome job_resume(Context& c);
 // ping.cpp, send.cpp, listen.cpp
 Outcome ping(Context& c);
 Outcome send(Context& c);

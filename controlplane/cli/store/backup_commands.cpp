@@ -312,6 +312,26 @@ std::string saved_text(const Context& c, const std::string& path, const BackupLi
       count(Role::kJobs) != 0 ? jobs : "");
 }
 
+// The daemon keeps its database until it is restarted, whatever the configuration says.
+Status check_jobs_are_in_place(Context& c, const config::Jobs& configured) {
+  const auto used = c.client.call(api::JobStorageRequest());
+  if (!used)
+    return used.error().code() == ErrorCode::kUnsupported ? Status()
+                                                          : std::unexpected(used.error());
+  std::error_code error;
+  if (used->directory().empty() ||
+      (fs::equivalent(used->directory(), configured.directory, error) &&
+       used->database_file().empty() == configured.database_file.empty()))
+    return {};
+  return fail(
+      ErrorCode::kUnavailable,
+      fmt::format("sluice-jobs still uses {} with {}, so the backup would lack its jobs; undo "
+                  "the change of jobs.directory or jobs.database-file, or stop sluice-jobs, "
+                  "move its files and start it again",
+                  printable(used->directory()),
+                  used->database_file().empty() ? "SQLite" : "PostgreSQL"));
+}
+
 // The list names files in `scratch` and `jobs`. `path`: of the backup; empty for a pipe.
 Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scratch>& scratch,
                            JobsFiles& jobs) {
@@ -345,7 +365,15 @@ Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scrat
     collector.add_configuration(file, *config);
   }
   if (scratch) collector.add_folder(Role::kStore, scratch->store());
+  if (auto ok = router->is_running ? check_jobs_are_in_place(c, config->jobs) : Status(); !ok)
+    return fail(ok.error(), "no backup was written");
   collector.add_jobs(file, *config, jobs);
+  if (jobs.files.empty() && std::ranges::any_of(config->tenants, &config::Tenant::jobs)) {
+    jobs.warning = fmt::format(
+        "the backup contains no jobs, because {} has none; back up the "
+        "router that runs sluice-jobs, or correct jobs.directory",
+        config->jobs.directory);
+  }
   auto files = collector.take();
   if (!files) return std::unexpected(files.error());
   return BackupList{.router = config->router.name,
@@ -379,7 +407,8 @@ Outcome back_up(Context& c) {
   progress.end();
   if (!bytes)
     return fail(bytes.error(), stream ? "the backup is incomplete" : "no backup was written");
-  const auto warnings = start_problems(*list, nullptr);
+  auto warnings = start_problems(*list, nullptr);
+  if (!jobs.warning.empty()) warnings.push_back(jobs.warning);
   const auto text = saved_text(c, stream ? stream->name() : path.string(), *list, *bytes, warnings);
   const bool may_speak = !stream || !stream->is_same_as(STDERR_FILENO);  // as after 2>&1
   if (!stream || !stream->is_same_as(STDOUT_FILENO)) {

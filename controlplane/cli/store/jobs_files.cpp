@@ -56,6 +56,12 @@ class JobsDirectory {
 
   Status add_database_file() {
     namespace fs = std::filesystem;
+    if (has("jobs.db")) {
+      found_.warning = fmt::format(
+          "the backup lacks the jobs in {}/jobs.db, because jobs.database-file "
+          "is set; delete that file if you no longer need them",
+          jobs_.directory);
+    }
     const std::string name = fs::path(jobs_.database_file)
                                  .lexically_normal()
                                  .lexically_relative(fs::path(jobs_.directory).lexically_normal());

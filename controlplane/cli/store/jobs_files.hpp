@@ -23,6 +23,7 @@ struct JobsFiles {
   struct stat directory{};
   std::vector<File> files;
   std::string database_file;  // if it is outside the directory
+  std::string warning;        // why the backup may lack jobs
 };
 
 // Returns no files if the daemon has never run here. The snapshot of an SQLite database has no

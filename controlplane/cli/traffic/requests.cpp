@@ -46,12 +46,12 @@ void print_reply(const Context& c, std::string_view text) {
   }
 }
 
-void write_reply(JsonWriter& json, std::string_view text) {
+void write_reply(JsonWriter& json, std::string_view text, const std::string& name) {
   // JSON texts cannot hold other bytes.
   if (find_bad_utf8(text) == text.size()) {
-    json.member("reply", text);
+    json.member(name, text);
   } else {
-    json.member("reply_hex", hex_of(text));
+    json.member(name + "_hex", hex_of(text));
   }
 }
 

@@ -26,6 +26,6 @@ std::uint32_t option_ms(const Context& c, std::string_view option);
 
 // Only a pipe or a file gets the exact bytes.
 void print_reply(const Context& c, std::string_view text);
-void write_reply(JsonWriter& json, std::string_view text);
+void write_reply(JsonWriter& json, std::string_view text, const std::string& name = "reply");
 
 }  // namespace sluice::cli

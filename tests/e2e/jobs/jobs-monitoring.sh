@@ -65,6 +65,14 @@ check "the console lists the service" shows table report/build
 view 'service?name=report/build&tenant=1'
 check "its page has the waiting jobs" shows .tile 'Waiting jobs4'
 check "and the failed ones" shows .tile 'Failed jobs1'
+view jobs
+check "single jobs need the daemon's router" shows .failed 'not on this router'
+stop console
+start_console r
+visit "$link"
+view "jobs?state=failed&id=$(get '.jobs[0].id' job list --state waiting --tenant 1)"
+check "which lists them, without secrets" shows table @report/build 'hidden by api.secrets-need-root'
+check "and says why one waits" shows .facts 'no replica'
 is "without errors" "$(browser_errors)" ''
 stop_browser
 commit jobs.service-jobs 4

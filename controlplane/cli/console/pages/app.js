@@ -10,6 +10,7 @@ import {capabilities} from './capabilities.js';
 import {h, patch} from './dom.js';
 import {fleet} from './fleet.js';
 import {revisions} from './history.js';
+import {jobs} from './jobs.js';
 import {nextLive} from './live.js';
 import {empty, head, icon, prose, state} from './parts.js';
 import {paths} from './paths.js';
@@ -21,7 +22,7 @@ import {traffic} from './traffic.js';
 const VIEWS = new Map([
   ['', ['Services', services]], ['fleet', ['Fleet', fleet]], ['traffic', ['Traffic', traffic]],
   ['agents', ['Agents', agents]], ['capabilities', ['Capabilities', capabilities]], ['paths', ['Paths', paths]],
-  ['tenants', ['Tenants', tenants]], ['history', ['History', revisions]],
+  ['jobs', ['Jobs', jobs]], ['tenants', ['Tenants', tenants]], ['history', ['History', revisions]],
 ]);
 const BELOW_FIRST = new Map([['service', service]]);  // views without a place in the menu
 const THEMES = ['auto', 'light', 'dark'];

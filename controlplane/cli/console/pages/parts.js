@@ -12,6 +12,7 @@ export const ICONS = {
   capabilities: 'm12 3 9 5-9 5-9-5zM3 12.5l9 5 9-5M3 17l9 5 9-5',
   paths: 'M3 19a2 2 0 1 0 4 0 2 2 0 1 0-4 0M17 5a2 2 0 1 0 4 0 2 2 0 1 0-4 0M7 19h9a3.5 3.5 0 0 0 0-7H8' +
     'a3.5 3.5 0 0 1 0-7h9',
+  jobs: 'm3 6 2 2 3-4M12 6h9m-18 7 2 2 3-4M12 13h9M4 20h3M12 20h9',
   tenants: 'M4 4h7v7H4zM14 4h6v7h-6zM4 14h7v6H4zM14 14h6v6h-6z',
   history: 'M3 12a9 9 0 1 0 18 0 9 9 0 1 0-18 0M12 7v5l3 2',
   good: 'm5 12.5 4.5 4.5L19 7.5',

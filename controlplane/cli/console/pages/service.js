@@ -42,11 +42,14 @@ function tiles({service: row, coverage}) {
   ];
 }
 
-const jobTiles = ({waiting, running, failed, oldest_s: oldest, stalled}) => [
+const jobsLink = ({tenant, kind, name}, state) =>
+  link('jobs', {tenant, state, to: kind === 'capability' ? `@${name}` : ''});
+
+const jobTiles = ({waiting, running, failed, oldest_s: oldest, stalled}, row) => [
   tile('Waiting jobs', number(waiting), stalled ? 'stalled for over five minutes' : 'including delayed jobs',
-    {tone: stalled && 'warn'}),
-  tile('Running jobs', number(running), 'accepted by a replica'),
-  tile('Failed jobs', number(failed), 'kept for a retry', {tone: failed > 0 && 'fail'}),
+    {tone: stalled && 'warn', href: jobsLink(row, 'waiting')}),
+  tile('Running jobs', number(running), 'accepted by a replica', {href: jobsLink(row, 'running')}),
+  tile('Failed jobs', number(failed), 'kept for a retry', {tone: failed > 0 && 'fail', href: jobsLink(row, 'failed')}),
   tile('Oldest job', oldest > 0 ? duration(oldest * 1e9) : '–', oldest > 0 ? 'since it became due' : 'none is overdue'),
 ];
 
@@ -169,7 +172,7 @@ export function service(page) {
       if (!wanted()) return;
       const row = reply.answer?.service;
       patch(top, header(name, row));
-      patch(figures, row && tiles(reply.answer), row && reply.answer.jobs && jobTiles(reply.answer.jobs));
+      patch(figures, row && tiles(reply.answer), row && reply.answer.jobs && jobTiles(reply.answer.jobs, row));
       map.show(row ? neighbours(row, list.answer?.services ?? []) : [], {focus: row && keyOf(row)});
       picture.show(reply, ({coverage}) => gaps(coverage).length > 0 &&
         h('p.hint', 'Calls may be missing. ', gaps(coverage).map(([, title]) => `${title}. `)));

@@ -505,6 +505,8 @@ TEST(CommandTable, EveryCommandHasATest) {
       "backup", "restore", "store import",
       // job_test.cpp and tests/e2e/jobs/commands.sh
       "job submit", "job result", "job show", "job list", "job cancel", "job retry", "job delete",
+      // tests/e2e/jobs/jobs-operations.sh
+      "job payload", "job pause", "job resume",
       // tests/e2e/server/ and tests/e2e/dataplane-replace.sh
       "port disable", "port enable", "port capture", "dataplane replace",
       // tests/e2e/gateway/gateway-setup.sh

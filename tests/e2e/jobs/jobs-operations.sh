@@ -1,0 +1,48 @@
+#!/usr/bin/env bash
+# An operator pauses and inspects jobs, retries them after a revocation, and backs them up.
+# shellcheck source=tests/e2e/jobs/faults.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/faults.sh"
+
+start_engine
+start_worker w work
+shown() { get ".jobs[0] | $1" job show "$id" --tenant 1; }
+as_console() { "$sluice" --socket /run/r/api-read.sock job "$@" --tenant 1; }
+
+# ---- A pause and its job survive a crash.
+is "the operator pauses a capability" "$(ask job pause @work --tenant 1)" '@work is paused'
+id=$(job submit @work --data 'echo confidential' --key order-7)
+kill9 j
+start_jobs j
+is "the job says why it waits" "$(shown '"\(.key) \(.bytes) \(.obstacle)"')" 'order-7 17 its destination is paused'
+is "the list names the pause" "$(get '.paused[0]' job list --tenant 1)" @work
+is "the submitter reads the payload" "$(job payload "$id")" 'echo confidential'
+check "the worker's service cannot" refused 'has no job' "$sluice" job payload "$id" --file "$work/worker.agent"
+is "the operator resumes it" "$(ask job resume @work --tenant 1)" 'nothing is paused'
+is "the job runs" "$(result_of "$id")" confidential
+like "its history names the worker" "$(shown '.history[0].worker')" '^e2e/test/worker/'
+like "the console's socket shows the same" "$(as_console show "$id" --read-only | xargs)" 'order-7.*e2e/test/worker/'
+check "but no result" refused read-only as_console result "$id"
+
+# ---- One job of a leaked pass has ended before the revocation, and one fails because of it.
+id=$(job submit @later --data first)
+job cancel "$id" >"$work/out"
+id=$(job submit @later --data second)
+ask revoke --file "$work/web.agent" >"$work/out"
+rm "$work/web.agent"
+pass_file web
+job cancel "$(job submit @later --data honest)" >"$work/out"
+becomes "the open job fails" failed shown .state
+retried() { job retry "$@" --json | query '"\(.retried) \(.revoked)"'; }
+is "a bulk retry can leave both out" "$(retried --to @later --skip-revoked)" '1 2'
+like "and otherwise warns" "$(job retry --state failed 2>&1 | xargs)" 'retried 1 job.*1 job came from a revoked pass'
+is "the operator deletes the other" "$(ask job delete --revoked --to @later --tenant 1)" 'deleted 1 job'
+
+# ---- Backups.
+back_up() { "$sluice" backup "$work/$1" --config "$work/r.yaml" 2>&1; }
+like "a backup has the daemon's files" "$(back_up whole | xargs -0)" 'It also contains'
+{ ask config set jobs.directory "$work/moved" && ask config commit; } >"$work/out"
+check "the daemon asks for a restart after a move" wait_for logged j restart_needed
+check "a backup fails until then" refused "still uses $work/jobs" back_up stale
+stop j INT
+check "and warns if the new directory has no jobs" grep 'warning: the backup contains no jobs' <(back_up empty)
+finish
