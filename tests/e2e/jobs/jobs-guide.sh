@@ -12,4 +12,8 @@ is "the Python example prints what the page shows" "$(sluice dev -- python3 repo
   "$(<"${blocks[1]}")"
 is "the command and curl each submit a job" \
   "$(sluice dev -- bash -e "${blocks[2]}" 2>"$work/dev.log" | grep -c waiting)" 2
+# systemd turns two dollar signs into one.
+timer=$(sed -n 's/^ExecStart=//p' "${blocks[@]}" | sed 's/[$][$]/$/; s/--file [^ ]*//')
+like "the timer's command puts the date into the key" \
+  "$(sluice dev -- sh -c "$timer && sluice job list" 2>"$work/dev.log" | xargs)" ' report-[0-9-]{10}$'
 finish
