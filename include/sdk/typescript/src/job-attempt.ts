@@ -11,6 +11,9 @@ export interface JobAttempt {
   load(): Promise<Message | undefined>;
   /** Replaces the checkpoint, which is encoded like a payload, and returns when it is on disk. */
   save(checkpoint: Payload): Promise<void>;
-  /** If this attempt fails, the next one starts after this delay instead of the usual backoff. */
-  setRetryDelay(delayMs: number): Promise<void>;
+  /**
+   * If this attempt fails, the next one starts after this delay instead of the usual backoff. The SDK always provides
+   * this method. It is optional so that a mock can omit it.
+   */
+  setRetryDelay?(delayMs: number): Promise<void>;
 }

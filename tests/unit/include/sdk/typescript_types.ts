@@ -1,6 +1,6 @@
 // Is only compiled: the installed package has types, which need none of Node.js.
 import * as telemetry from '@opentelemetry/api';
-import {HandlerError, SluiceError, connect, type Agent, type Message} from 'sluice-agent';
+import {HandlerError, SluiceError, connect, type Agent, type Input, type JobAttempt, type Message} from 'sluice-agent';
 import {handle, message as made} from 'sluice-agent/testing';
 
 const agent: Agent = await connect({routers: ['wss://agents.example.com'], pass: async () => 'sluice-pass1.a.b'});
@@ -28,3 +28,8 @@ try {
   if (error instanceof SluiceError && error.reason === 'late') console.log(error.retryable);
 }
 console.log((await handle((input) => input.capability, made('a', {capability: 'b'}))).parts[0]?.text);
+
+// A mock needs only these members.
+const attempt: JobAttempt = {id: 'a', attempt: 1, load: async () => undefined, save: async () => {}};
+const mocked: Pick<Input, 'job'> = {job: attempt};
+await mocked.job?.setRetryDelay?.(1000);
