@@ -146,7 +146,8 @@ Status JobLink::send_view(std::uint32_t tenant, const std::string& request) {
   sent.set_number(++last_view_);
   sent.set_tenant(tenant);
   sent.set_request(request);
-  sent.set_shows_texts(!parts_.config.api.secrets_need_root);
+  sent.set_shows_keys(!parts_.config.api.secrets_need_root);
+  sent.set_shows_errors(parts_.config.metrics.error_texts);
   if (socket_.send(*connection, message.SerializeAsString())) return {};
   return fail(ErrorCode::kUnavailable, "sluice-jobs is not responding");
 }

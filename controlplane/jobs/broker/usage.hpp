@@ -15,7 +15,7 @@
 namespace sluice::jobs {
 
 struct StorageLimits : config::Jobs {
-  std::int64_t free_mb = INT32_MAX;  // The disk of the SQLite database has this much free space.
+  std::int64_t free_mb = INT32_MAX;  // SQLite can use this much space, on its disk and in its file.
 };
 
 class StorageUsage {

@@ -21,13 +21,19 @@ agentlib::MessagePtr operator_request(std::uint16_t tenant, std::string_view req
   return message;
 }
 
-std::string viewable(std::string_view reply, bool shows_texts) {
+std::string viewable(std::string_view reply, VisibleTexts visible) {
   constexpr std::size_t kMaxTextBytes = 300;
   std::string lines;
   while (!reply.empty()) {
     LineWriter line;
-    for (const auto& [name, value] : take_line(reply).value_or(Fields())) {
-      if (!shows_texts && (name == "key" || name == "error")) {
+    const Fields fields = take_line(reply).value_or(Fields());
+    const auto reason = fields.find("reason");
+    const bool is_from_handler =
+        reason != fields.end() && reason->second == std::to_string(SLUICE_REFUSED);
+    for (const auto& [name, value] : fields) {
+      if (name == "error" && is_from_handler && !visible.errors) {
+        line.add(name, "(hidden without metrics.error-texts)");
+      } else if (name == "key" && !visible.keys) {
         line.add(name, "(hidden by api.secrets-need-root)");
       } else {
         line.add(name, name == "paused" ? value : agentlib::shortened(value, kMaxTextBytes));
@@ -40,7 +46,7 @@ std::string viewable(std::string_view reply, bool shows_texts) {
 
 }  // namespace
 
-void view_jobs(Broker& broker, std::uint16_t tenant, std::string_view request, bool shows_texts,
+void view_jobs(Broker& broker, std::uint16_t tenant, std::string_view request, VisibleTexts visible,
                OnReply on_reply) {
   const auto parsed = parse_request(request);
   if (!parsed) return on_reply(std::unexpected(parsed.error()));
@@ -52,8 +58,8 @@ void view_jobs(Broker& broker, std::uint16_t tenant, std::string_view request, b
         std::unexpected(Rejection{Code::kInvalid, "only 'status' and 'list' are read-only"}));
   }
   broker.handle(operator_request(tenant, line),
-                [shows_texts, on_reply = std::move(on_reply)](const Reply& reply) {
-                  on_reply(reply ? Reply(viewable(*reply, shows_texts)) : reply);
+                [visible, on_reply = std::move(on_reply)](const Reply& reply) {
+                  on_reply(reply ? Reply(viewable(*reply, visible)) : reply);
                 });
 }
 

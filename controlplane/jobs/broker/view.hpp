@@ -9,9 +9,13 @@
 
 namespace sluice::jobs {
 
-// Runs the operation `status` or `list` as the tenant's operator, and rejects all others. Without
-// `shows_texts`, the reply lacks keys and error messages.
-void view_jobs(Broker& broker, std::uint16_t tenant, std::string_view request, bool shows_texts,
+struct VisibleTexts {
+  bool keys = false;
+  bool errors = false;  // A handler's error message can quote the payload.
+};
+
+// Runs the operation `status` or `list` as the tenant's operator, and rejects all others.
+void view_jobs(Broker& broker, std::uint16_t tenant, std::string_view request, VisibleTexts visible,
                OnReply on_reply);
 
 }  // namespace sluice::jobs

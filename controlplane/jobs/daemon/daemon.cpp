@@ -162,9 +162,14 @@ void Daemon::start_task(Broker::Task task) {
   const bool measures_disk = !sqlite_directory_.empty() && port_.now_ns() >= measure_disk_ns_;
   if (measures_disk) measure_disk_ns_ = port_.now_ns() + 100 * kNsPerMs;
   finish_task_ = std::move(task.finish);
-  database_thread_.post({}, [this, work = std::move(task.work), measures_disk] {
+  // The unused space in the file is of no help unless the disk has room for the WAL.
+  const std::int64_t wal_mb = std::min<std::int64_t>(64, limits_.min_free_mb / 2);
+  database_thread_.post({}, [this, work = std::move(task.work), measures_disk, wal_mb] {
     work();
-    if (measures_disk) measured_free_mb_ = free_mb(sqlite_directory_);
+    if (measures_disk) {
+      measured_free_mb_ = free_mb(sqlite_directory_);
+      if (measured_free_mb_ > wal_mb) measured_free_mb_ += broker_.reusable_mb();
+    }
     is_task_done_.store(true, std::memory_order_release);  // pairs with the exchange in turn()
     ::eventfd_write(task_event_.get(), 1);
   });
@@ -294,7 +299,7 @@ void Daemon::view(const link::ViewRequest& request) {
     control.send(message);
   };
   view_jobs(broker_, static_cast<std::uint16_t>(request.tenant()), request.request(),
-            request.shows_texts(), answer);
+            {.keys = request.shows_keys(), .errors = request.shows_errors()}, answer);
 }
 
 void Daemon::delete_tenant(std::uint16_t tenant) {

@@ -58,6 +58,7 @@ class Database {
   Result<Recovery> recover(const StoredClock& clock);
   // Returns how many transactions have been found missing since the last call.
   std::int64_t take_lost() noexcept { return std::exchange(lost_, 0); }
+  std::int64_t reusable_bytes() { return sql_ ? sql_->reusable_bytes() : 0; }
 
  private:
   // Connects if necessary, and checks the schema version, the key and the database's id.

@@ -41,6 +41,8 @@ class Sql {
   virtual Result<std::vector<Table>> run(std::span<const Statement> statements, Mode mode) = 0;
   // Aborts the transactions of daemons that have vanished while they were writing.
   virtual void abort_stale_writers() {}
+  // Returns the unused space in an SQLite file, which new rows fill before the file grows.
+  virtual std::int64_t reusable_bytes() { return 0; }
 };
 
 Result<std::unique_ptr<Sql>> open_sqlite(const std::string& path);

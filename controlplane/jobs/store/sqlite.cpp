@@ -66,6 +66,12 @@ class Sqlite final : public Sql {
     return std::unexpected(ok.error());
   }
 
+  std::int64_t reusable_bytes() override {
+    Table rows;
+    const bool ok = step({"PRAGMA freelist_count"}, rows) && step({"PRAGMA page_size"}, rows);
+    return ok ? rows[0][0].number * rows[1][0].number : 0;
+  }
+
  private:
   struct Finalize {
     void operator()(sqlite3_stmt* statement) const noexcept { sqlite3_finalize(statement); }
@@ -79,17 +85,14 @@ class Sqlite final : public Sql {
     return {0, {bytes, static_cast<std::size_t>(sqlite3_column_bytes(row, column))}};
   }
 
-  // Returns the space of deleted jobs to the file system, or jobs.min-free-mb would apply for good.
-  // That moves pages through the WAL, so it proceeds in small transactions, which may fail. A busy
-  // daemon keeps 64 MiB for reuse, and spends about a fifth of its time here.
+  // Returns the space of deleted jobs to the file system. That moves pages through the WAL, so it
+  // proceeds in small transactions, which may fail. A busy daemon keeps 64 MiB for reuse, and
+  // spends about a fifth of its time here.
   void shrink(bool is_idle) {
     const std::uint64_t start_ns = monotonic_ns();
     if (!is_idle && start_ns < shrink_ns_) return;
     const std::uint64_t end_ns = start_ns + (is_idle ? 400 : 100) * kNsPerMs;
-    const auto has_surplus = [&] {
-      Table pages;
-      return step({"PRAGMA freelist_count"}, pages) && pages[0][0].number > (is_idle ? 0 : 16'384);
-    };
+    const auto has_surplus = [&] { return reusable_bytes() > (is_idle ? 0 : 64 << 20); };
     // While a backup is reading, the checkpoint fails, and the WAL could only grow.
     for (bool continues = has_surplus() && checkpoint(); continues;) {
       const std::uint64_t round_ns = monotonic_ns();

@@ -2,20 +2,28 @@
 # RESULTS_MB results of 1 MB expire at once, and new jobs keep running. SQLite has FREE_MB of a disk in memory left.
 # PostgreSQL needs DELETE_MS to delete each result.
 #
+# With 2000 MB or more, jobs.min-free-mb has its default, and otherwise it is half the size of the results. If less than
+# that is free, SQLite rejects new jobs before the results expire, and must accept them soon afterwards.
+#
 #   RESULTS_MB=2000 FREE_MB=100 DELETE_MS=10 scripts/test --quick jobs-expiry jobs-expiry-postgres
 # shellcheck source=tests/e2e/jobs/storage.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/storage.sh"
 
 results_mb=${RESULTS_MB:-80}
-room_mb=$((2 * results_mb + 200))
+room_mb=$((2 * results_mb + 1200))
 mkdir "$work/jobs"
 mount -t tmpfs -o "size=${room_mb}m" tmpfs "$work/jobs"
 jobs_settings="service-mb: $room_mb, tenant-mb: $room_mb" start_engine
 check "$results_mb MB of results are stored" "${load[@]}" fill "$results_mb"
 stop j
+reserve="min-free-mb: $((results_mb / 2)), "
+[ "$results_mb" -lt 2000 ] || reserve=
+sed -i "s/min-free-mb: 1, /$reserve/" "$work/r.yaml"
+ask config reload >"$work/out"
 
-# They expire soon after the restart, when the new jobs are already running.
-on_database "UPDATE sluice_jobs SET delete_ms = $(date +%s%3N) + 8000"
+# They expire soon after the restart. With PostgreSQL, the new jobs are already running then.
+expiry_ms=$(($(date +%s%3N) + 8000))
+on_database "UPDATE sluice_jobs SET delete_ms = $expiry_ms"
 if [ "$engine" = postgres ]; then
   sql "CREATE FUNCTION slow() RETURNS trigger LANGUAGE plpgsql
     AS 'BEGIN PERFORM pg_sleep(${DELETE_MS:-100} * 1e-9 * length(OLD.bytes)); RETURN OLD; END'"
@@ -24,8 +32,11 @@ else
   mount -o "remount,size=$(($(database_kb) + ${FREE_MB:-30} * 1024))k" "$work/jobs"
 fi
 start_jobs j
-start load "${load[@]}" run 2 100
 began=$SECONDS
+check "a new job is accepted" wait_for job submit @bytes --data 100
+late_ms=$(($(date +%s%3N) - expiry_ms))
+check "that was $late_ms ms after the expiry" test "$late_ms" -lt 10000
+start load "${load[@]}" run 2 100
 expired() { on_database 'SELECT count(*) FROM sluice_jobs WHERE data_bytes = 1000000'; }
 is_below() { [ "$("$1")" -lt "$2" ]; }
 # falls_to COMMAND VALUE: has no time limit while the command's output keeps falling.

@@ -22,6 +22,14 @@ is "the job runs" "$(result_of "$id")" confidential
 like "its history names the worker" "$(shown '.history[0].worker')" '^e2e/test/worker/'
 like "the console's socket shows the same" "$(as_console show "$id" --read-only | xargs)" 'order-7.*e2e/test/worker/'
 check "but no result" refused read-only as_console result "$id"
+id=$(job submit @work --data 'sleep confidential' --attempts 1)
+becomes "a handler fails" failed shown .state
+like "its error quotes the payload" "$(shown .error.text)" confidential
+quotes() { as_console show "$id" --read-only --json | query 'tostring | contains("confidential")'; }
+is "the console's socket hides that" "$(quotes)" false
+{ ask config set metrics.error-texts true && ask config commit; } >"$work/out"
+is "unless it may show the errors of encrypted calls" "$(quotes)" true
+job delete "$id" >"$work/out"
 
 # ---- One job of a leaked pass has ended before the revocation, and one fails because of it.
 id=$(job submit @later --data first)

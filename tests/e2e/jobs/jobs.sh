@@ -27,3 +27,7 @@ start_jobs() {
   launch_jobs "$@"
   wait_for logged "$1" 'event=serving'
 }
+
+# like NAME TEXT PATTERN
+like() { check "$1" matches "$2" "$3"; }
+matches() { echo "got '$1', wanted '$2'" && [[ $1 =~ $2 ]]; }

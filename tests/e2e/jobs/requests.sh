@@ -28,6 +28,3 @@ has_ended() {
 }
 run_job() { outcome "$1" "$(submit "$@")"; }
 state_of() { operation "$1" "op=status&id=$2" | field state; }
-# like DESCRIPTION TEXT REGEX
-like() { check "$1" matches "$2" "$3"; }
-matches() { echo "got '$1', wanted '$2'" && [[ $1 =~ $2 ]]; }

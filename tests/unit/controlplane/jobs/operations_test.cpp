@@ -62,24 +62,26 @@ TEST_F(Jobs, OnlyTheSubmittingServiceReadsAPayload) {
 TEST_F(Jobs, TheConsolesViewChangesNothingAndCanHideTexts) {
   const std::string id = daemon_->ask("op=submit&to=@work&key=order").fields["id"];
   refuse(id);
-  const auto view = [&](const std::string& request, bool shows_texts, std::uint16_t tenant = 1) {
+  const auto view = [&](const std::string& request, VisibleTexts visible,
+                        std::uint16_t tenant = 1) {
     std::string text;
-    view_jobs(daemon_->broker, tenant, request, shows_texts,
+    view_jobs(daemon_->broker, tenant, request, visible,
               [&](const Reply& reply) { text = reply.value_or("rejected"); });
     run();
     return text;
   };
   for (const std::string& request : {"op=status&id=" + id, std::string("op=list")}) {
-    EXPECT_TRUE(view(request, false).contains(id));
-    EXPECT_FALSE(view(request, true, 2).contains(id));
-    for (const char* text : {"order", "why"}) {
-      EXPECT_TRUE(view(request, true).contains(text));
-      EXPECT_FALSE(view(request, false).contains(text));
+    EXPECT_TRUE(view(request, {}).contains(id));
+    EXPECT_FALSE(view(request, {}, 2).contains(id));
+    for (const bool keys : {false, true}) {
+      const std::string text = view(request, {.keys = keys, .errors = !keys});
+      EXPECT_EQ(text.contains("order"), keys);
+      EXPECT_EQ(text.contains("why"), !keys);
     }
   }
   for (const char* op : {"result", "payload", "cancel", "retry", "delete", "load"})
-    EXPECT_EQ(view(("id=" + id + "&op=").append(op), true), "rejected");
-  EXPECT_EQ(view("op=pause&to=@work", true), "rejected");
+    EXPECT_EQ(view(("id=" + id + "&op=").append(op), {}), "rejected");
+  EXPECT_EQ(view("op=pause&to=@work", {}), "rejected");
 }
 
 TEST_F(Jobs, ARetryKeepsAChosenDueTimeButNotTheBackoff) {
