@@ -232,7 +232,7 @@ int sluice_job_save(const sluice_message* request, const void* data, size_t size
     if (!is_attempt(request, error)) return kFailed;
     if (data == nullptr && size != 0) return tell(error, SLUICE_INVALID, "the data is missing");
     if (size > jobs::kMaxCheckpointBytes)
-      return tell(error, SLUICE_TOO_LARGE, "a checkpoint can be at most 1 MiB long");
+      return tell_oversized(error, request, "a checkpoint can be at most 1 MiB long");
     const std::string_view bytes(static_cast<const char*>(data), size);
     if (is_made_by_hand(request)) return save_test_checkpoint(message_of(request), bytes, error);
     const auto reply = ask_in_attempt(message_of(request), {.op = "save", .bytes = bytes});

@@ -21,6 +21,22 @@ constexpr std::string_view kCutSign = "...";
 // occur while a program ends.
 thread_local std::array<char, SLUICE_MAX_ERROR_BYTES + 1> whole_text;
 
+// The latest attempt of a job whose reply or checkpoint was too large in this thread.
+struct OversizedOutput {
+  std::uint64_t token = 0;
+  std::string_view text;
+};
+thread_local OversizedOutput oversized_output;
+
+// Returns whether a handler fails with the error that its own reply or checkpoint has caused.
+bool reports_oversized(const sluice_message* request, Bytes text) {
+  sluice_job_attempt attempt{};
+  return !oversized_output.text.empty() && sluice_job_of(request, &attempt) != 0 &&
+         attempt.token == oversized_output.token &&
+         std::string_view(reinterpret_cast<const char*>(text.data()), text.size())
+             .contains(oversized_output.text);
+}
+
 thread_local bool thread_is_exiting = false;
 
 // This thread's latest error that has failed replicas.
@@ -61,9 +77,10 @@ int answer(sluice_agent* agent, const sluice_message* request, Bytes bytes, std:
     return tell(error, SLUICE_INVALID, "this message is not a request");
   }
   if (bytes.size() > SLUICE_MAX_MESSAGE_BYTES) {
-    return tell(error, SLUICE_TOO_LARGE,
-                "a reply can be at most 16 MiB long; stream a longer reply in chunks");
+    return tell_oversized(error, request,
+                          "a reply can be at most 16 MiB long; stream a longer reply in chunks");
   }
+  if ((flags & SLUICE_REFUSE) != 0 && code == 0 && reports_oversized(request, bytes)) code = 413;
   Message& message = message_of(request);
   switch (is_made_by_hand(request)
               ? record_reply(message, bytes, flags, code)
@@ -82,6 +99,12 @@ int answer(sluice_agent* agent, const sluice_message* request, Bytes bytes, std:
 }
 
 }  // namespace
+
+int tell_oversized(sluice_error* error, const sluice_message* request, const char* text) {
+  if (sluice_job_attempt attempt{}; sluice_job_of(request, &attempt) != 0)
+    oversized_output = {attempt.token, text};
+  return tell(error, SLUICE_TOO_LARGE, text);
+}
 
 void tell_text(sluice_error& to, std::string_view text) noexcept {
   if (copy_text(text, to.text, sizeof to.text - 1))

@@ -174,7 +174,11 @@ class Serving(Events):
             return Message(Received(self, call, call.flags | PART | (LAST if last else 0), data))
 
     def reply(self, message: Message, data: Any, flags: int) -> bool | None:
-        data = checked(data)
+        try:
+            data = checked(data)
+        except Error as error:
+            error._is_from_output = True
+            raise
         with self._lock:
             call = message._message.call
             if not self._has_room(call, data, flags):

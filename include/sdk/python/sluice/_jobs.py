@@ -140,7 +140,11 @@ class _Attempt:
         return self._perform(Operation("load", self._fields, attempt=self._message))
 
     def _save(self, checkpoint: object) -> Any:
-        data = whole_bytes(checkpoint, "a checkpoint", 1)
+        try:
+            data = whole_bytes(checkpoint, "a checkpoint", 1)
+        except Error as error:
+            error._is_from_output = True
+            raise
         return self._perform(Operation("save", {**self._fields, "number": next(_saves)}, data, attempt=self._message))
 
     def _set_retry_delay(self, seconds: float) -> Any:

@@ -40,6 +40,18 @@ export class HandlerError extends Error {
   }
 }
 
+const oversizedOutputs = new WeakSet<SluiceError>();
+
+/** @internal Encodes a handler's own reply or checkpoint, and remembers the error if that is too large. */
+export function encodeOutput(encode: () => Uint8Array): Uint8Array {
+  try {
+    return encode();
+  } catch (error) {
+    if (error instanceof SluiceError && error.reason === 'too large') oversizedOutputs.add(error);
+    throw error;
+  }
+}
+
 /** @internal What the caller gets when a handler has thrown this. */
 export function refusalOf(thrown: unknown, isJob: boolean, isMasked = false): SluiceError {
   let text = isMasked ? 'internal error' : textOf(thrown);
@@ -48,7 +60,7 @@ export function refusalOf(thrown: unknown, isJob: boolean, isMasked = false): Sl
     text = `${text.slice(0, new TextEncoder().encodeInto(text, new Uint8Array(MOST_TEXT_BYTES - 3)).read)}...`;
   }
   // Code 413 ends a job whose result or checkpoint is too large, which no further attempt fixes.
-  const code = isJob && thrown instanceof SluiceError && thrown.reason === 'too large' ? 413 : 0;
+  const code = isJob && thrown instanceof SluiceError && oversizedOutputs.has(thrown) ? 413 : 0;
   return new SluiceError(text, 'refused', 'yes', false, thrown instanceof HandlerError ? thrown.code : code);
 }
 

@@ -1,7 +1,7 @@
 // Durable jobs as submitters and handlers see them.
 import {check, type Asking, type CallOptions} from './asking.js';
 import {Input} from './call.js';
-import {SluiceError} from './error.js';
+import {SluiceError, encodeOutput} from './error.js';
 import {Kind, MOST_PAYLOAD, type Fields} from './frames.js';
 import type {JobAttempt} from './job-attempt.js';
 import {
@@ -127,7 +127,7 @@ export class JobClient {
         return answer.text('found') === '1' ? new Message(answer.data, {}) : undefined;
       },
       save: async (checkpoint) => {
-        const data = wholeBytes(checkpoint, 'a checkpoint', 1);
+        const data = encodeOutput(() => wholeBytes(checkpoint, 'a checkpoint', 1));
         await ask(new JobOperation('save', {id, token, number: ++this.#serial}, {}, data));
       },
       setRetryDelay: async (delayMs) => {

@@ -3,7 +3,7 @@ import {Backlog} from './backlog.js';
 import {Call, Input, NORMAL_PRIORITY} from './call.js';
 import {checkedCallers, refusalBy} from './callers.js';
 import type {Connection} from './connection.js';
-import {HandlerError, SluiceError, refusalOf, textOf} from './error.js';
+import {HandlerError, SluiceError, encodeOutput, refusalOf, textOf} from './error.js';
 import {Kind, MOST_PAYLOAD, type Frame} from './frames.js';
 import type {Gateways} from './gateways.js';
 import {HandlerTable} from './handlers.js';
@@ -325,7 +325,7 @@ async function answerInSpan(spans: Spans, handler: Handler, input: Input, call: 
 function reply(result: Payload, input: Input, call: Call): Promise<void> | undefined {
   const parts = partsOf(result);
   if (parts) return replyInParts(parts, input, call);
-  if (input.wantsReply) call.send(Kind.part, bytesOf(result), true);
+  if (input.wantsReply) call.send(Kind.part, encodeOutput(() => bytesOf(result)), true);
   call.end(input.wantsReply ? undefined : Kind.part);
   return undefined;
 }
@@ -333,7 +333,7 @@ function reply(result: Payload, input: Input, call: Call): Promise<void> | undef
 async function replyInParts(parts: AsyncIterable<Payload> | Iterable<Payload>, input: Input,
                             call: Call): Promise<void> {
   for await (const part of parts) {
-    if (input.wantsReply ? !await call.write(bytesOf(part)) : call.failure) break;
+    if (input.wantsReply ? !await call.write(encodeOutput(() => bytesOf(part))) : call.failure) break;
     if (!input.wantsReply) await call.pace();
   }
   call.end(Kind.part);

@@ -3,7 +3,7 @@
 //     const reply = await handle(translate, message('Good morning'));
 //     assert.equal(reply.text, 'Bonjour');
 import {Call, Input, NORMAL_PRIORITY} from './call.js';
-import {HandlerError, SluiceError, refusalOf} from './error.js';
+import {HandlerError, SluiceError, encodeOutput, refusalOf} from './error.js';
 import {EMPTY, Kind, type Fields} from './frames.js';
 import type {JobAttempt} from './job-attempt.js';
 import {retryDelayText, wholeBytes} from './job-protocol.js';
@@ -68,7 +68,8 @@ function callerIn({caller: name, tenant = 1, user}: MessageOptions): Fields['cal
 /** The checkpoint stays in memory, where the test can load it after the handler has ended. */
 function jobIn({job: id, attempt = 1, checkpoint, signal}: MessageOptions): JobAttempt | undefined {
   if (id === undefined) return undefined;
-  const copy = (payload: Payload) => new Message(new Uint8Array(wholeBytes(payload, 'a checkpoint', 1)), {});
+  const copy = (payload: Payload) =>
+    new Message(new Uint8Array(encodeOutput(() => wholeBytes(payload, 'a checkpoint', 1))), {});
   let saved = checkpoint === undefined ? undefined : copy(checkpoint);
   return {id, attempt, load: async () => saved, async save(payload) {
     if (signal?.aborted) throw new SluiceError('this attempt has ended', 'cancelled');

@@ -274,7 +274,7 @@ static void handle(const char* job, const sluice_message* message) {
       sluice_error error = {0};
       if (has(order, "text", "result")) sluice_reply(agent, message, huge, sizeof huge, 0, &error);
       else sluice_job_save(message, huge, sizeof huge, &error);
-      return (void)sluice_fail(agent, message, error.reason == SLUICE_TOO_LARGE ? 413 : 0, "", 0, NULL);
+      return (void)sluice_fail(agent, message, 0, error.text, strlen(error.text), NULL);
     } else if (is(order, "block")) {
       begin("blocked", "job", job), end();
       for (;;) pause();

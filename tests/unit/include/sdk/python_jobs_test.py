@@ -105,3 +105,14 @@ class JobsTest(Case):
         self.assertEqual((await sluice.testing.handle(count, first)).text, "j")
         self.assertEqual(sluice.testing.handle_sync(count_in_thread, second).text, "j")
         self.assertEqual((first.checkpoint, second.checkpoint), (b"1", b"42"))
+
+    async def test_only_its_own_oversized_output_ends_a_job(self):
+        async def saves(message):
+            await message.job.save(bytes(2 << 20))
+
+        async def calls(_):
+            raise sluice.Error("a nested reply", "too large")
+        for handler, code in (saves, 413), (calls, 0):
+            with self.assertLogs("sluice"):
+                reply = await sluice.testing.handle(handler, sluice.testing.message(job="j"))
+            self.assertEqual(reply.code, code)

@@ -1,5 +1,6 @@
 // Jobs in TypeScript, with a daemon that the test plays behind its gateway: part of typescript_test.mjs.
 import assert from 'node:assert/strict';
+import {SluiceError} from 'sluice-agent';
 import * as testing from 'sluice-agent/testing';
 import {Kind} from './node_modules/sluice-agent/dist/frames.js';
 import {FROM, it, open, text} from './typescript_peer.mjs';
@@ -87,4 +88,11 @@ it('a job that is made by hand', async () => {
   const message = testing.message('', {job: 'j', attempt: 2, checkpoint: 40});
   assert.equal((await testing.handle(count, message)).text, 'j');
   assert.equal((await message.job.load()).text, '42');
+});
+
+it('only its own oversized output ends a job', async () => {
+  const codeOf = async (handler) => (await testing.handle(handler, testing.message('', {job: FROM}))).code;
+  assert.equal(await codeOf(() => new Uint8Array(17 << 20)), 413);
+  assert.equal(await codeOf(({job}) => job.save(new Uint8Array(2 << 20))), 413);
+  assert.equal(await codeOf(() => Promise.reject(new SluiceError('a nested reply', 'too large'))), 0);
 });
