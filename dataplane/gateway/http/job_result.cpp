@@ -89,7 +89,9 @@ std::unique_ptr<Handler> write_job_result(Exchange& exchange, const Id& from,
       {{"Cache-Control", "no-store"}, {"Sluice-From", sender}}};
   const bool is_json = request.accepts(job_result::kJson) && is_json_value(bytes);
   const bool has_events = request.accepts(job_result::kEvents);
-  if (is_json || !(has_events || request.accepts("application/x-ndjson"))) {
+  // A client that also accepts JSON gets a stream only if the handler has streamed.
+  const bool is_whole = request.accepts(job_result::kJson) && !chunks.contains(',');
+  if (is_json || is_whole || !(has_events || request.accepts("application/x-ndjson"))) {
     exchange.respond(200, is_json ? job_result::kJson : "application/octet-stream", bytes, headers);
     return nullptr;
   }

@@ -98,6 +98,7 @@ TEST_F(JobRoutes, AResultHasTheFormatsOfAStreamedReply) {
   EXPECT_EQ(result(ndjson, "\n{\"n\":\"}{\"}{\"n\":2}").body, "{\"n\":\"}{\"}\n{\"n\":2}\n");
   EXPECT_EQ(result(ndjson, "&chunks=x,99,5\nhi").body, "\"hi\"\n");
   EXPECT_EQ(result("text/event-stream", "&chunks=1,1\nab").events.size(), 2U);
+  EXPECT_EQ(result("application/json, text/event-stream", "\nhi").body, "hi");
   EXPECT_EQ(result("*/*", "&chunks=3,3\n[1][2]").body, "[1][2]");
   EXPECT_EQ(result("application/json, text/event-stream", "&chunks=1,2\n[1]").body, "[1]");
 }
