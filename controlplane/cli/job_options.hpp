@@ -83,7 +83,7 @@ inline constexpr Option kJobRetryOptions[] = {
     kJobsInState,
     kJobsTo,
     {"skip-revoked", "", Form::kFlag, Kind::kText,
-     "leave out the jobs whose pass has been revoked, or whose tenant key has been removed"},
+     "leave out the jobs whose pass is revoked or expired, or whose tenant key has been removed"},
     kJobFile,
     kJobTenant,
     kJobWait,

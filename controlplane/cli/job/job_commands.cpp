@@ -73,18 +73,19 @@ bool is_changed_by(const Invocation& args, std::string_view op, const JobStatus&
   return op == "delete" || job.state == "failed" || job.state == "cancelled";
 }
 
-std::string revoked_text(const Invocation& args, std::uint64_t count) {
+std::string revoked_text(const Invocation& args, std::uint64_t count, std::string_view pass) {
   if (count == 0) return {};
   const char* effect = args.has("skip-revoked") ? "were left out"
                        : args.has("tenant")
                            ? "keep that pass and fail again; --skip-revoked leaves them out"
                            : "now run with your pass; --skip-revoked leaves them out";
-  return fmt::format("{} came from a revoked pass; such jobs {}", counted(count, "job"), effect);
+  return fmt::format("{} came from {}; such jobs {}", counted(count, "job"), pass, effect);
 }
 
 Outcome apply_to_matches(Context& c, std::string_view op, std::string_view participle) {
   std::uint64_t changed = 0;
   std::uint64_t revoked = 0;
+  std::uint64_t expired = 0;
   bool knows_passes = true;
   std::string warning;
   const auto count = [&](const std::string& /*id*/, const Result<Reply>& reply) {
@@ -102,7 +103,9 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
       if (!is_changed_by(c.args, op, job)) continue;
       knows_passes &= job.is_revoked.has_value();
       if (job.is_revoked == true) ++revoked;
-      if (job.is_revoked != true || !c.args.has("skip-revoked")) ids.push_back(job.id);
+      if (job.has_expired_pass) ++expired;
+      if ((job.is_revoked != true && !job.has_expired_pass) || !c.args.has("skip-revoked"))
+        ids.push_back(job.id);
     }
     if (auto done = session.perform_each(op, ids, count); !done)
       return std::unexpected(done.error());
@@ -113,12 +116,15 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
   if (ok || changed != 0) {
     JsonWriter json;
     json.begin_object().member(participle, changed);
-    if (op == "retry" && knows_passes) json.member("revoked", revoked);
+    if (op == "retry" && knows_passes) json.member("revoked", revoked).member("expired", expired);
     c.print(c.json ? json.end_object().take()
                    : fmt::format("{} {}\n", participle, counted(changed, "job")));
   }
-  if (op == "retry")
-    print_warning(c, knows_passes ? revoked_text(c.args, revoked) : kUncheckedPasses);
+  if (op == "retry") {
+    print_warning(
+        c, knows_passes ? revoked_text(c.args, revoked, "a revoked pass") : kUncheckedPasses);
+    print_warning(c, revoked_text(c.args, expired, "an expired pass, which may have been revoked"));
+  }
   print_warning(c, warning);
   return ok ? Outcome(kDone) : std::unexpected(ok.error());
 }

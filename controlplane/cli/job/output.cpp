@@ -62,16 +62,13 @@ std::string status_text(const job_client::JobStatus& job, const Paint& paint) {
 
 std::string table_text(std::span<const job_client::JobStatus> all, const Paint& paint) {
   constexpr std::size_t kErrorBytes = 60;
-  constexpr std::size_t kKeyBytes = 32;
-  Table table({"ID", "STATE", "TO", "SUBMITTER", ">ATTEMPTS", "DUE", "KEY", "LAST ERROR"});
+  Table table({"ID", "STATE", "TO", "SUBMITTER", ">ATTEMPTS", "DUE", "LAST ERROR"});
   for (const auto& job : all) {
     table.row({printable(job.id), painted_state(job.state, paint), printable(job.to),
                printable(job.service), std::to_string(job.attempt), time_or_nothing(job.due_ms),
-               agentlib::shortened(printable(job.key), kKeyBytes),
                job.error ? agentlib::shortened(failure_text(*job.error), kErrorBytes) : ""});
   }
   table.drop_if_empty("DUE");
-  table.drop_if_empty("KEY");
   table.drop_if_empty("LAST ERROR");
   return table.text(paint);
 }

@@ -20,7 +20,8 @@ bool is_timeout(const OpenJob& job, const Failure& failure, std::int64_t now_ms)
   constexpr std::int64_t kLeadMs = 100;
   if (job.header.state != State::kRunning || failure.code != 0 || is_final(failure)) return false;
   const std::int64_t timeout_ms = job.body->terms.attempt_timeout_ms();
-  return timeout_ms != 0 && now_ms + kLeadMs >= job.body->attempt.started_ms() + timeout_ms;
+  return timeout_ms != 0 &&
+         now_ms + std::min(kLeadMs, timeout_ms / 10) >= job.body->attempt.started_ms() + timeout_ms;
 }
 
 // A job that meets one shutdown after another may be their cause.
@@ -94,9 +95,19 @@ void Scheduler::end_attempt(OpenJob& job) {
 void Scheduler::requeue(OpenJob& job) {
   if (job.body && job.body->attempt.has_retry_delay_ms())
     job.header.due_ms = now_ms() + job.body->attempt.retry_delay_ms();
+  std::optional<Terms> terms;
+  if (job.header.state == State::kRunning) {
+    const Failure failure{.reason = SLUICE_CLOSED,
+                          .delivered = SLUICE_DELIVERED,
+                          .text = "the attempt was interrupted, and does not count"};
+    terms = record_attempt(*job.body, now_ms(), &failure);
+  }
   end_attempt(job);
-  if (Header next = job.header; std::exchange(next.state, State::kWaiting) == State::kRunning)
-    ledger_.update(job.lane->key, job.header, next, {});
+  if (terms) {
+    Header next = job.header;
+    next.state = State::kWaiting;
+    ledger_.update(job.lane->key, job.header, next, {.terms = &*terms});
+  }
   enqueue(job);
 }
 
@@ -184,31 +195,37 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   const Failure& failure = outcome.error();
   if (now_ms() >= job.ends_ms || is_timeout(job, failure, now_ms())) return on_timer(job);
   if (now_ms() >= attempt->second.ends_ms || grant_free_retry(job, failure)) {
-    lane.paused_until_ms = now_ms() + 50;  // A worker may return every job at once.
-    review_ms_ = std::min(review_ms_, lane.paused_until_ms);
+    lane.backoff_until_ms = now_ms() + 50;  // A worker may return every job at once.
+    review_ms_ = std::min(review_ms_, lane.backoff_until_ms);
     return requeue(job);
   }
   if (failure.delivered != SLUICE_NOT_DELIVERED || is_final(failure))
     return count_failure(job, failure);
   // The job goes to the back, because it may be the only one whose replica is unreachable.
   job.header.due_ms = now_ms();
-  lane.paused_until_ms = now_ms() + 500;
+  lane.backoff_until_ms = now_ms() + 500;
   lane.obstacle = failure.text;
   lane.narrow();
   requeue(job);
 }
 
-void Scheduler::blame_replica(OpenJob& job, const Failure& failure) {
+bool Scheduler::blame_replica(OpenJob& job, const Failure& failure) {
   JobLane& lane = *job.lane;
   // With affinity, a replica gets only its own jobs, which may be what fails.
-  if (failure.reason != SLUICE_DENIED && transport_.has_affinity(lane.key)) return;
+  const bool may_be_the_job = transport_.has_affinity(lane.key) || is_final(failure) ||
+                              job.body->attempt.has_retry_delay_ms();
+  if (failure.reason != SLUICE_DENIED && may_be_the_job) return false;
   const Replica replica = transport_.replica_of(job.token);
-  if (const std::int64_t pause_ms = lane.health.failed(replica, now_ms()); pause_ms != 0)
-    transport_.avoid(lane.key, replica, pause_ms);
+  const std::int64_t pause_ms = lane.health.failed(replica, now_ms());
+  if (pause_ms != 0) transport_.avoid(lane.key, replica, pause_ms);
+  return pause_ms != 0;
 }
 
 void Scheduler::count_failure(OpenJob& job, const Failure& failure) {
-  blame_replica(job, failure);
+  // An offer that only probes an avoided replica is not an attempt.
+  if (blame_replica(job, failure) && failure.delivered == SLUICE_NOT_DELIVERED) return requeue(job);
+  if (job.body->attempt.worker().empty())
+    job.body->attempt.set_worker(transport_.worker_name(job.token));
   Header next = job.header;
   const std::int64_t backoff_ms = std::min(1000 << std::min<int>(next.attempts++, 10), 600'000);
   next.due_ms = now_ms() + backoff_ms +

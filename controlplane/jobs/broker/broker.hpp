@@ -76,7 +76,15 @@ class Broker {
   }
   // Returns the database's error if it works in general, but keeps failing for some jobs, or "".
   std::string blockage() const {
-    return leadership_ ? leadership_->ledger.database_queue().blockage() : "";
+    if (!leadership_) return "";
+    std::string text = leadership_->ledger.database_queue().blockage();
+    if (text.empty() && leadership_->service.pauses().is_damaged())
+      text = "stored pauses are damaged, so their jobs run; pause the destinations again";
+    return text;
+  }
+  // Returns whether blockage() affects all jobs, because they cannot be loaded or stored.
+  bool blocks_all() const noexcept {
+    return active() == nullptr || leadership_->ledger.database_queue().stores_nothing();
   }
   // Returns how many committed transactions the database has lost, for a day after the latest loss.
   std::int64_t lost_transactions() const noexcept {

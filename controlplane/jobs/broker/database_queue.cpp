@@ -144,6 +144,10 @@ void DatabaseQueue::fail_batch(std::int64_t took_ms, const Error& error) {
   if (queries_.is_isolated()) {
     blockage_ = error.message();
     query_blocked_until_ms_ = now_ms() + 2 * BatchQueue<Query>::max_pause_ms(took_ms);
+    if (const auto on_failure = queries_.batch().front().on_failure) {
+      queries_.batch().clear();
+      on_failure();
+    }
   }
   queries_.fail(now_ms(), took_ms);
 }
@@ -196,6 +200,7 @@ void DatabaseQueue::end_commit(const std::vector<Id>& ids) {
     for (; job.in_batch != 0; --job.in_batch, job.writes.pop_front()) {
       Write& write = job.writes.front();
       count(job, write, -1);
+      if (stores_data(write.change)) unstored_jobs_ = 0;
       if (write.on_commit) callbacks.push_back(std::move(write.on_commit));
     }
     enqueue(id, job);
@@ -208,8 +213,11 @@ void DatabaseQueue::fail_commit(BatchQueue<Id>& queue, std::int64_t took_ms, con
   constexpr std::int64_t kDiscardMs = 60'000;
   constexpr std::int64_t kMaxBlockedBytes = 128 << 20;
   return_changes(queue.batch());
-  for (const Id& id : queue.batch())
-    pending_.at(id).has_failed = true;
+  for (const Id& id : queue.batch()) {
+    Pending& job = pending_.at(id);
+    if (!std::exchange(job.has_failed, true) && stores_data(job.writes.front().change))
+      ++unstored_jobs_;
+  }
   if (!queue.is_isolated()) return queue.fail(now_ms(), took_ms);
   const Id id = queue.batch().front();
   queue.fail(now_ms(), took_ms);
@@ -219,6 +227,8 @@ void DatabaseQueue::fail_commit(BatchQueue<Id>& queue, std::int64_t took_ms, con
   const RowChange& change = job.writes.front().change;
   const bool awaits_space =
       error.code() == ErrorCode::kExhausted && change.action != RowChange::kInsert;
+  // While the database stores nothing, the minute does not begin.
+  if (stores_nothing() && change.action != RowChange::kInsert) job.blocked_ms = now_ms();
   if (stores_data(change) && !awaits_space &&
       (now_ms() >= job.blocked_ms + kDiscardMs || blocked_bytes_ > kMaxBlockedBytes))
     discard(id, false);

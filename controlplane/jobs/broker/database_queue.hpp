@@ -29,6 +29,8 @@ class DatabaseQueue {
     std::function<Result<Page>(Sql&)> run;  // This function runs in the database's thread.
     // Unlike a lookup, this callback may get outdated rows, for which is_changing() is true.
     std::function<void(Page&)> on_page;
+    // A query with this callback is dropped after two failures. Others are retried indefinitely.
+    std::function<void()> on_failure = nullptr;
   };
   // A batch either runs `reader`, or commits `changes`.
   struct Batch {
@@ -55,7 +57,7 @@ class DatabaseQueue {
   void find(const RowLookup& lookup, OnRow on_row, OnBlocked on_blocked);
   void query(Query query) { queries_.push(std::move(query)); }
   // Gives up on the payload, checkpoint or result that blocks a job. This happens by itself after a
-  // minute, except that checkpoints and results wait for a full disk.
+  // minute, except that checkpoints and results wait for a full disk, and while stores_nothing().
   void discard(const Id& id, bool is_cancelled);
   void observe_discards(std::function<void(const Discarded&)> observer) {
     on_discard_ = std::move(observer);
@@ -80,6 +82,8 @@ class DatabaseQueue {
   }
   // Returns the database's error while a job is blocked or a query keeps failing, and otherwise "".
   std::string blockage() const;
+  // Returns whether the data of several jobs has failed, and no data has been stored since.
+  bool stores_nothing() const noexcept { return blocked_bytes_ != 0 && unstored_jobs_ >= 3; }
 
   // Returns the next batch, if one is ready. With `needs_commit`, a commit gets its turn even
   // without changes.
@@ -150,6 +154,7 @@ class DatabaseQueue {
   std::int64_t commit_took_ms_ = 0;
   std::int64_t backlog_bytes_ = 0;  // The uncommitted changes occupy this much memory.
   std::int64_t blocked_bytes_ = 0;  // This part of the backlog belongs to blocked jobs.
+  std::int64_t unstored_jobs_ = 0;  // Their data has failed since any data was last stored.
   // These lookups are not tried again before the time in the value.
   std::map<std::pair<Id, std::optional<Kind>>, std::int64_t> unreadable_;
   std::int64_t query_blocked_until_ms_ = 0;

@@ -95,7 +95,7 @@ class JobLane {
   // This text explains why the latest job could not start. It is empty if the replicas were busy.
   std::string obstacle;
   ReplicaHealth health;
-  std::int64_t paused_until_ms = 0;
+  std::int64_t backoff_until_ms = 0;
   std::int64_t offered_ms = 0;  // The latest attempt began at this time.
   // Since this time, jobs have been due, but no attempt has been accepted or has ended.
   std::int64_t waiting_since_ms = kNeverMs;

@@ -1,9 +1,15 @@
 #include "controlplane/jobs/broker/listing.hpp"
 
 #include <algorithm>
+#include <array>
 #include "controlplane/jobs/store/tables.hpp"
 
 namespace sluice::jobs {
+
+bool Listing::is_failing(std::uint16_t tenant) const {
+  const auto failed = failed_ms_.find(tenant);
+  return failed != failed_ms_.end() && ledger_.clock().now_ms() < failed->second + 30'000;
+}
 
 bool Listing::start(Request request) {
   // Scans take turns, also with those that delete expired jobs.
@@ -13,7 +19,12 @@ bool Listing::start(Request request) {
   ++open_pages_[scan.lane.tenant];
   ledger_.database_queue().query(
       {[scan](Sql& sql) { return scan_rows(sql, scan); },
-       [this, request = std::move(request)](const Page& page) { take_page(request, page); }});
+       [this, request = std::move(request)](const Page& page) { take_page(request, page); },
+       // The failure has already rejected the request.
+       [this, tenant = scan.lane.tenant] {
+         --open_pages_[tenant];
+         failed_ms_[tenant] = ledger_.clock().now_ms();
+       }});
   return true;
 }
 
@@ -24,12 +35,9 @@ void Listing::take_page(const Request& request, const Page& page) {
   for (const JobRow& row : page.rows) {
     if (!request.is_visible(row.lane)) continue;
     const Terms terms = ledger_.terms_of(row).value_or(Terms());
-    Entry& entry =
+    const Entry& entry =
         reading.entries.emplace_back(Entry{status_.detailed(row, terms), terms.claims()});
     if (!request.checks_passes || entry.claims.empty()) continue;
-    const auto error = ledger_.error_of(row);
-    entry.failed_by_revocation =
-        error && error->reason() == SLUICE_DENIED && error->text().ends_with("has been revoked");
     if (reading.passes.try_emplace(entry.claims).second)
       questions_.emplace_back(row.lane.tenant, entry.claims);
     if (reading.passes.size() == kMaxPasses) {
@@ -66,9 +74,9 @@ void Listing::send(Reading& reading) {
   if (reading.request.checks_passes) reading.passes[""] = PassState::kValid;
   for (Entry& entry : reading.entries) {
     if (const auto state = reading.passes[entry.claims]) {
-      const bool is_revoked = state == PassState::kRevoked ||
-                              (state == PassState::kExpired && entry.failed_by_revocation);
-      entry.line.add("revoked", is_revoked ? "1" : "0");
+      // Routers forget a revocation when its pass has expired.
+      constexpr std::array kValues{"0", "expired", "1"};
+      entry.line.add("revoked", kValues.at(std::to_underlying(*state)));
     }
     lines += entry.line.finish();
   }

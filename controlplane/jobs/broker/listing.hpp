@@ -30,6 +30,9 @@ class Listing {
 
   Listing(Ledger& ledger, const StatusWriter& status) : ledger_(ledger), status_(status) {}
 
+  // Returns true for 30 s after the database has failed to read a page for the tenant. No page
+  // should be started then, because each failure interrupts all tenants.
+  bool is_failing(std::uint16_t tenant) const;
   // Returns false if the tenant already has too many pages in progress.
   bool start(Request request);
   // Returns the tenants and claims about which the control plane must be asked.
@@ -42,8 +45,6 @@ class Listing {
   struct Entry {
     LineWriter line;
     std::string claims;
-    // Routers forget a revocation when its pass has expired, but the job's error remains.
-    bool failed_by_revocation = false;
   };
   struct Reading {
     Request request;
@@ -58,6 +59,7 @@ class Listing {
   Ledger& ledger_;
   const StatusWriter& status_;
   std::map<std::uint16_t, std::size_t> open_pages_;  // The key is the tenant.
+  std::map<std::uint16_t, std::int64_t> failed_ms_;
   std::list<Reading> readings_;
   Questions questions_;
 };

@@ -34,7 +34,9 @@ bool pause_covers(std::string_view paused, std::string_view destination) {
 Pauses::Pauses(Ledger& ledger, Scheduler& scheduler) : ledger_(ledger), scheduler_(scheduler) {
   const auto on_page = [this](const Page& page) {
     for (const JobRow& row : page.rows) {
-      if (const auto stored = ledger_.pauses_of(row))
+      const auto stored = ledger_.pauses_of(row);
+      is_damaged_ |= !stored;
+      if (stored)
         tenants_.try_emplace(row.lane.tenant, stored->destinations().begin(),
                              stored->destinations().end());
     }
@@ -52,6 +54,7 @@ Pauses::Destinations Pauses::of(std::uint16_t tenant) const {
 
 void Pauses::replace(std::uint16_t tenant, Destinations destinations,
                      DatabaseQueue::OnCommit on_commit) {
+  is_damaged_ = false;
   StoredPauses stored;
   for (const std::string& destination : destinations)
     stored.add_destinations(destination);

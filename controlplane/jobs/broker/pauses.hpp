@@ -21,6 +21,8 @@ class Pauses {
   Pauses& operator=(const Pauses&) = delete;
 
   bool has_loaded() const noexcept { return has_loaded_; }
+  // Returns whether stored pauses were unreadable, until an operator next changes a pause.
+  bool is_damaged() const noexcept { return is_damaged_; }
   Destinations of(std::uint16_t tenant) const;
   // The change takes effect at once.
   void replace(std::uint16_t tenant, Destinations destinations,
@@ -34,6 +36,7 @@ class Pauses {
   Scheduler& scheduler_;
   std::map<std::uint16_t, Destinations> tenants_;
   bool has_loaded_ = false;
+  bool is_damaged_ = false;
 };
 
 }  // namespace sluice::jobs

@@ -27,7 +27,7 @@ class ReplicaHealth {
     record.failures = std::min(record.failures + 1, kMaxFailures);
     const bool is_outlier =
         record.failures == kMaxFailures && std::ranges::any_of(replicas_, [](const auto& other) {
-          return other.second.failures == 0;
+          return other.second.failures < kMaxFailures;
         });
     if (!is_outlier) return 0;
     // Attempts that began before a pause do not lengthen it.

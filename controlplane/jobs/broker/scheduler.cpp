@@ -157,8 +157,11 @@ std::string Scheduler::obstacle_of(const JobLane& lane) const {
 
 bool Scheduler::is_stalled(const JobLane& lane) const {
   constexpr std::int64_t kStalledMs = 300'000;
-  return lane.waiting_since_ms <= now_ms() - kStalledMs &&
-         (lane.workers().empty() || !lane.obstacle.empty());
+  // A pause or long attempts explain a wait, but the pause may be forgotten, or the handlers hang.
+  constexpr std::int64_t kExplainedMs = 3'600'000;
+  if (lane.is_paused) return lane.oldest_due_ms() <= now_ms() - kExplainedMs;
+  const bool is_working = !lane.workers().empty() && lane.obstacle.empty();
+  return lane.waiting_since_ms <= now_ms() - (is_working ? kExplainedMs : kStalledMs);
 }
 
 void Scheduler::on_timer(OpenJob& job) {
@@ -247,7 +250,7 @@ void Scheduler::start_attempts() {
     JobLane& lane = *tenant->lanes.front();
     tenant->lanes.pop_front();
     lane.is_queued = false;
-    OpenJob* job = !lane.is_paused && now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;
+    OpenJob* job = !lane.is_paused && now_ms() >= lane.backoff_until_ms ? lane.next() : nullptr;
     if (job == nullptr || job->timer_ms <= now_ms()) continue;  // The job is about to expire.
     if (const std::string_view limit = ledger_.usage().limit_on_results(lane.key); !limit.empty()) {
       lane.obstacle = limit;

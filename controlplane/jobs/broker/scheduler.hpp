@@ -135,7 +135,8 @@ class Scheduler {
   // Ends the job's attempt without counting it, and lets the job wait again.
   void requeue(OpenJob& job);
   // Counts a failure against the attempt's replica, and avoids a replica that keeps failing.
-  void blame_replica(OpenJob& job, const Failure& failure);
+  // Returns whether the replica is avoided.
+  bool blame_replica(OpenJob& job, const Failure& failure);
   // Ends and counts a failed attempt. The job is retried after a backoff, or fails permanently.
   void count_failure(OpenJob& job, const Failure& failure);
 

@@ -142,6 +142,15 @@ void JobService::reject_all(const Rejection& rejection) {
     reply(exchanges_.begin()->first, std::unexpected(rejection));
 }
 
+// A discarded checkpoint is never committed, so nothing else would end its exchange.
+void JobService::reject_saves(const Id& id) {
+  for (auto next = exchanges_.begin(); next != exchanges_.end();) {
+    const Exchange& exchange = (next++)->second;
+    if (exchange.request.operation == JobRequest::kSave && exchange.request.id == id)
+      reject(exchange, Code::kConflict, "this attempt of the job has ended");
+  }
+}
+
 void JobService::look_up(const Exchange& exchange, Step step, std::optional<Kind> data) {
   ledger_.database_queue().find(
       {exchange.request.id, data},
@@ -160,6 +169,7 @@ void JobService::look_up(const Exchange& exchange, Step step, std::optional<Kind
               "the database of jobs is unavailable for this job; 'sluice status' shows the cause");
         if (!authorize(open->second, *lane)) return;
         ledger_.database_queue().discard(request.id, true);
+        reject_saves(request.id);
         look_up(open->second, step);
       });
 }
@@ -382,6 +392,9 @@ void JobService::read_payload(Exchange& exchange, JobRow* row) {
 }
 
 void JobService::list(const Exchange& exchange) {
+  if (listing_.is_failing(exchange.lane.tenant))
+    return reject(exchange, Code::kStoreFailing,
+                  "the database cannot list the jobs; 'sluice status' shows the cause");
   const JobRequest& request = exchange.request;
   const bool sees_all = is_operator(exchange.lane);
   Listing::Request page{.scan = {request.after, request.limit, exchange.lane, request.state},

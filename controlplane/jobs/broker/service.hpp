@@ -63,6 +63,7 @@ class JobService {
   // Reads the request's job, with the part `data` if one is given, and then calls `step`.
   void look_up(const Exchange& exchange, Step step, std::optional<Kind> data = {});
   // Replies that the job does not exist.
+  void reject_saves(const Id& id);
   void reject_unknown(const Exchange& exchange);
   // Unless the caller has the rights to the job, this rejects the request and returns false.
   bool authorize(const Exchange& exchange, const LaneKey& job);

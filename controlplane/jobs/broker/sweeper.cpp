@@ -93,7 +93,8 @@ void Sweeper::delete_page(const std::shared_ptr<TenantDeletion>& deletion) {
       delete_job(deletion, row);
   };
   const Scan scan{.after = deletion->after, .limit = 1000, .lane = {.tenant = deletion->tenant}};
-  ledger_.database_queue().query({[scan](Sql& sql) { return scan_rows(sql, scan); }, on_page});
+  ledger_.database_queue().query({[scan](Sql& sql) { return scan_rows(sql, scan); }, on_page,
+                                  [deletion] { deletion->on_incomplete(deletion->deleted); }});
 }
 
 // The job is looked up until it is gone, because its row may be outdated.

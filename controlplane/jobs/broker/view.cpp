@@ -1,5 +1,6 @@
 #include "controlplane/jobs/broker/view.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -50,9 +51,14 @@ void view_jobs(Broker& broker, std::uint16_t tenant, std::string_view request, V
                OnReply on_reply) {
   const auto parsed = parse_request(request);
   if (!parsed) return on_reply(std::unexpected(parsed.error()));
-  std::string line(cut(request, '\n'));
+  std::string line(request.substr(0, request.find('\n')));
   if (parsed->operation == JobRequest::kList) {
-    line += "&limit=20";
+    Fields fields = take_line(request).value_or(Fields());
+    fields["limit"] = std::to_string(std::min<std::int64_t>(parsed->limit, 20));
+    LineWriter limited;
+    for (const auto& [name, value] : fields)
+      limited.add(name, value);
+    line = limited.finish();
   } else if (parsed->operation != JobRequest::kStatus) {
     return on_reply(
         std::unexpected(Rejection{Code::kInvalid, "only 'status' and 'list' are read-only"}));

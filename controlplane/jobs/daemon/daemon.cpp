@@ -207,9 +207,8 @@ void Daemon::report() {
   state.set_directory(started_with_.directory);
   state.set_database_file(started_with_.database_file);
   state.set_lost_transactions(static_cast<std::uint64_t>(broker_.lost_transactions()));
-  // A failure that keeps the jobs from being loaded affects all of them.
-  broker_.active() != nullptr ? state.set_blockage(broker_.blockage())
-                              : state.set_store_error(broker_.blockage());
+  broker_.blocks_all() ? state.set_store_error(broker_.blockage())
+                       : state.set_blockage(broker_.blockage());
   if (const auto& error = broker_.error()) state.set_store_error(error->message());
   for (const auto& [tenant, server] : servers_)
     if (state.port_error().empty()) state.set_port_error(server.refusal());
@@ -260,7 +259,9 @@ void Daemon::take_settings(const link::Settings& settings) {
   };
   if (moves(started_with_) && moves(limits_))
     spdlog::warn(
-        "event=restart_needed reason=\"jobs.directory or jobs.database-file has changed\"");
+        "event=restart_needed reason=\"jobs.directory or jobs.database-file has changed\" "
+        "effect=\"stored jobs do not move; to keep them in a new directory, stop the daemon and "
+        "move its files\"");
   static_cast<config::Jobs&>(limits_) = settings_of(settings);
   dispatcher_.take_settings(settings);
   std::erase_if(servers_, [&](const auto& entry) {

@@ -15,9 +15,8 @@ namespace {
 
 // If the condition fails, the term becomes NULL, and its constraint aborts the transaction.
 constexpr const char* kFence =
-    "UPDATE sluice_head SET term = CASE WHEN term = $1 AND beat = $2 THEN $3 END, beat = beat + "
-    "$7, "
-    "leader = $4, clock_ms = $5, skew_ms = $6 RETURNING beat";
+    "UPDATE sluice_head SET term = CASE WHEN term = $1 AND beat = $2 THEN $3 END, "
+    "beat = beat + $7, leader = $4, clock_ms = $5, skew_ms = $6 RETURNING beat";
 
 }  // namespace
 

@@ -212,8 +212,9 @@ Result<Page> scan_rows(Sql& sql, const Scan& scan) {
 Result<Page> pause_rows(Sql& sql) {
   const Sql::Statement select{"SELECT -seq, bytes FROM sluice_data WHERE seq < 0"};
   auto tables = sql.run({&select, 1}, Sql::kRead);
-  // A damaged page of data must not stop all jobs.
-  if (!tables && tables.error().code() == ErrorCode::kCorrupt) return Page();
+  // A damaged page of data must not stop all jobs, so it counts as one damaged row.
+  if (!tables && tables.error().code() == ErrorCode::kCorrupt)
+    return Page{.rows = {JobRow{.parts = {.kind = Kind::kPauses}}}};
   if (!tables) return std::unexpected(tables.error());
   Page page;
   for (auto& cells : tables->front()) {

@@ -15,6 +15,8 @@ mkdir "$work/jobs"
 mount -t tmpfs -o "size=${room_mb}m" tmpfs "$work/jobs"
 jobs_settings="service-mb: $room_mb, tenant-mb: $room_mb" start_engine
 check "$results_mb MB of results are stored" "${load[@]}" fill "$results_mb"
+expired() { on_database 'SELECT count(*) FROM sluice_jobs WHERE data_bytes = 1000000'; }
+is "the database has them" "$(expired)" "$results_mb"
 stop j
 reserve="min-free-mb: $((results_mb / 2)), "
 [ "$results_mb" -lt 2000 ] || reserve=
@@ -37,7 +39,6 @@ check "a new job is accepted" wait_for job submit @bytes --data 100
 late_ms=$(($(date +%s%3N) - expiry_ms))
 check "that was $late_ms ms after the expiry" test "$late_ms" -lt 10000
 start load "${load[@]}" run 2 100
-expired() { on_database 'SELECT count(*) FROM sluice_jobs WHERE data_bytes = 1000000'; }
 is_below() { [ "$("$1")" -lt "$2" ]; }
 # falls_to COMMAND VALUE: has no time limit while the command's output keeps falling.
 falls_to() {

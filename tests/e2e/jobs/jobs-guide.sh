@@ -14,6 +14,6 @@ is "the command and curl each submit a job" \
   "$(sluice dev -- bash -e "${blocks[2]}" 2>"$work/dev.log" | grep -c waiting)" 2
 # systemd turns two dollar signs into one.
 timer=$(sed -n 's/^ExecStart=//p' "${blocks[@]}" | sed 's/[$][$]/$/; s/--file [^ ]*//')
-like "the timer's command puts the date into the key" \
-  "$(sluice dev -- sh -c "$timer && sluice job list" 2>"$work/dev.log" | xargs)" ' report-[0-9-]{10}$'
+is "the timer's command puts the date into the key" \
+  "$(sluice dev -- sh -c "$timer && sluice job list --json" 2>"$work/dev.log" | grep -cE '"report-[0-9-]{10}"')" 1
 finish

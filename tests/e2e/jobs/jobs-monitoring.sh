@@ -67,6 +67,7 @@ check "its page has the waiting jobs" shows .tile 'Waiting jobs4'
 check "and the failed ones" shows .tile 'Failed jobs1'
 view jobs
 check "single jobs need the daemon's router" shows .failed 'not on this router'
+visit about:blank
 stop console
 start_console r
 visit "$link"

@@ -24,7 +24,7 @@ class Trial : Site {
       inject_faults(second);
       pass_second();
       check_jobs();
-      check_lanes(second);
+      check_lanes();
     }
     if (!testing::Test::HasFailure()) check_end();
   }
@@ -116,6 +116,7 @@ class Trial : Site {
     Job& job = any_job();
     if (job.submission) return;
     if (dice.one_in(5)) ask("result", job);
+    if (dice.one_in(60)) daemon->send("op=list", pass_of(name_of(job.service)));
     if (dice.one_in(10)) ask("retry", job);
     if (dice.one_in(40)) {
       ask("cancel", job);
@@ -183,6 +184,19 @@ class Trial : Site {
       return !worker.denies && worker.used < worker.slots && now_ms() >= worker.down_until_ms;
     });
   }
+  // A job has also finished if a defect keeps its outcome from being stored.
+  std::int64_t finished_bytes(std::size_t service) {
+    std::int64_t bytes = 0;
+    for (const auto& cells : storage.query(
+             "SELECT state, seq, id, 512 + data_bytes + checkpoint_bytes FROM sluice_jobs "
+             "WHERE service = $1",
+             {name_of(service)})) {
+      const bool is_unstored = storage.defects.contains(cells[1].number) &&
+                               scheduler()->find(load<Id>(cells[2].bytes.data())) == nullptr;
+      if (cells[0].number > 1 || is_unstored) bytes += cells[3].number;
+    }
+    return bytes;
+  }
   // Returns whether the job's status names an obstacle that really exists.
   bool has_obstacle(const Job& job, const OpenJob& open) {
     const Service& service = services[job.service];
@@ -192,15 +206,13 @@ class Trial : Site {
                                        std::max<std::int64_t>(1000 * job.delay_s, 25'000);
     if (obstacle.contains("paused")) return service.is_paused;
     if (obstacle.contains("this job")) return storage.defects.contains(open.header.seq);
-    if (obstacle.contains("avoided")) return job.service == kMixed;
-    if (obstacle.contains("jobs.service-mb")) {
-      return storage
-                 .query(
-                     "SELECT sum(512 + data_bytes + checkpoint_bytes) FROM sluice_jobs WHERE state "
-                     "> 1 AND service = $1",
-                     {name_of(job.service)})[0][0]
-                 .number >= std::int64_t{world.limits.service_mb} << 20;
-    }
+    if (obstacle.contains("avoided"))
+      return job.service == kMixed &&
+             std::ranges::any_of(service.workers, [this](const auto& entry) {
+               return now_ms() < daemon->avoided_until_ms[entry.first] + 1000;
+             });
+    if (obstacle.contains("jobs.service-mb"))
+      return finished_bytes(job.service) >= std::int64_t{world.limits.service_mb} << 20;
     const auto suspects = std::ranges::count_if(runs, [&](const auto& entry) {
       return entry.second.job->service == job.service && entry.second.is_suspect;
     });
@@ -228,9 +240,8 @@ class Trial : Site {
           << " waits beside a free worker: " << scheduler()->obstacle_of(*open);
     }
   }
-  void check_lanes(int second) {
-    ASSERT_LE(services[kDenied].denials, 25) << "one replica fails a backlog";
-    if (second % 60 == 0) services[kDenied].denials = 0;
+  void check_lanes() {
+    ASSERT_LE(services[kDenied].denials, 9) << "one replica fails a backlog";
     if (scheduler() == nullptr) return;
     const std::int64_t clock_ms = daemon->broker.active()->ledger.clock().now_ms();
     for (const auto& [key, lane] : scheduler()->lanes()) {

@@ -20,9 +20,9 @@ struct Worker {
 // One submitting service, with the workers of its destination.
 struct Service {
   std::map<Replica, Worker> workers;
-  std::int64_t started_ms = 0;  // A worker has last accepted a job at this time.
-  std::int64_t active_ms = 0;   // An attempt was last running at this time.
-  std::int64_t denials = 0;
+  std::int64_t started_ms = 0;       // A worker has last accepted a job at this time.
+  std::int64_t active_ms = 0;        // An attempt was last running at this time.
+  std::int64_t denials = 0;          // This many jobs have failed at the worker that denies them.
   bool has_cleared_suspect = false;  // A suspect has succeeded since the latest crash.
   bool is_paused = false;
 };
@@ -173,8 +173,10 @@ class Site {
         daemon->scheduler().busy(token);
         if (!daemon->offers.contains(token)) return;
       } else if (worker.denies) {
-        ++service.denials;
-        return fail_attempt(token, SLUICE_DENIED, SLUICE_NOT_DELIVERED);
+        const Id id = offer.option.id;
+        fail_attempt(token, SLUICE_DENIED, SLUICE_NOT_DELIVERED);
+        if (daemon->scheduler().find(id) == nullptr) ++service.denials;
+        return;
       } else {
         return start(token, job, worker);
       }

@@ -135,6 +135,7 @@ JobStatus JobStatus::of(const jobs::Fields& fields, std::string_view history) {
   status.pass = field(fields, "pass");
   status.obstacle = field(fields, "obstacle");
   if (fields.contains("revoked")) status.is_revoked = field(fields, "revoked") == "1";
+  status.has_expired_pass = field(fields, "revoked") == "expired";
   while (!history.empty()) {
     if (const auto line = jobs::take_line(history)) {
       status.history.push_back({number_in<std::uint32_t>(field(*line, "attempt")),

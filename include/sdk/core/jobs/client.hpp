@@ -58,6 +58,7 @@ struct JobStatus {
   std::string pass;
   std::string obstacle;  // This says why the job waits.
   std::optional<bool> is_revoked;
+  bool has_expired_pass = false;  // Routers no longer know whether such a pass was revoked.
   std::vector<AttemptStatus> history;
 
   // Reads the fields of a reply. Missing or malformed fields keep their defaults. `history` is the

@@ -503,9 +503,8 @@ TEST(CommandTable, EveryCommandHasATest) {
       "pass create", "pass renew", "pass show", "pass list",
       // tests/e2e/operating/backup.sh and tests/e2e/tenant-data.sh
       "backup", "restore", "store import",
-      // job_test.cpp and tests/e2e/jobs/commands.sh
+      // job_test.cpp and tests/e2e/jobs/
       "job submit", "job result", "job show", "job list", "job cancel", "job retry", "job delete",
-      // tests/e2e/jobs/jobs-operations.sh
       "job payload", "job pause", "job resume",
       // tests/e2e/server/ and tests/e2e/dataplane-replace.sh
       "port disable", "port enable", "port capture", "dataplane replace",

@@ -4,7 +4,7 @@
 namespace sluice::jobs::simulated {
 namespace {
 
-// The database rejects every value of more than 10 kB while `error_` is set.
+// The database rejects every value of more than 10 kB, and "@bad", while `error_` is set.
 class JobsWithSizeLimit : public Jobs {
  protected:
   struct Limited final : Sql {
@@ -14,7 +14,8 @@ class JobsWithSizeLimit : public Jobs {
       for (const Statement& statement : statements) {
         for (const Value& value : statement.values) {
           const auto* bytes = std::get_if<std::string_view>(&value);
-          if (error && bytes != nullptr && bytes->size() > 10'000) return fail(*error, "too large");
+          if (error && bytes != nullptr && (bytes->size() > 10'000 || *bytes == "@bad"))
+            return fail(*error, "too large");
         }
       }
       return inner->run(statements, mode);
@@ -62,11 +63,14 @@ TEST_F(JobsWithSizeLimit, OnlyItsOwnerCanCancelABlockedJob) {
   daemon_->send("op=save&id=" + attempt(saving, accept(saving)) + '\n' + large_);
   finish(ended, large_);
   pass(20);
+  const auto resent =
+      daemon_->send("op=save&id=" + attempt(saving, token_of(saving)) + '\n' + large_);
   for (const std::string& id : {ended, saving}) {
     EXPECT_EQ(ask("cancel", id, pass_of("acme/prod/shop")).code, 404);
     EXPECT_EQ(ask("cancel", id).fields["state"], "cancelled");
     EXPECT_EQ(ask("delete", id).code, 200);
   }
+  EXPECT_EQ(resent->code, 409);
   EXPECT_EQ(daemon_->broker.active()->ledger.usage().tenants().at(1).bytes, 0);
 }
 
@@ -83,6 +87,80 @@ TEST_F(JobsWithSizeLimit, AResultWaitsForAFullDiskButASubmissionDoesNot) {
   EXPECT_EQ(ask("result", id).bytes, large_);
   EXPECT_EQ(sql("SELECT count(*) FROM sluice_jobs"), 1);
   EXPECT_EQ(daemon_->broker.active()->ledger.usage().tenants().at(1).open(), 0);
+}
+
+TEST_F(JobsWithSizeLimit, ResultsWaitWhileNothingCanBeStored) {
+  std::vector<std::string> ids(3);
+  for (std::string& id : ids)
+    accept(id = submit());
+  for (const std::string& id : ids)
+    finish(id, large_);
+  pass(200);
+  EXPECT_TRUE(daemon_->broker.blocks_all());
+  error_.reset();
+  pass(40);
+  EXPECT_FALSE(daemon_->broker.blocks_all());
+  for (const std::string& id : ids)
+    EXPECT_EQ(field(id), "done");
+}
+
+TEST_F(JobsWithSizeLimit, AFailingListIsDropped) {
+  submit();
+  for (int round = 0; round < 10; ++round) {
+    EXPECT_EQ(daemon_->ask("op=list&to=@bad").code, 503);
+    pass(5);
+    EXPECT_EQ(daemon_->ask("op=list&to=@bad").code, 507);
+    pass(30);
+  }
+  pass(60);
+  EXPECT_EQ(daemon_->broker.blockage(), "");
+  EXPECT_EQ(daemon_->ask("op=list").code, 200);
+}
+
+TEST_F(Jobs, AReplicaIsAvoidedForDenialsButNotForInvalidJobs) {
+  const auto offer_to = [this](Replica replica) {
+    std::string id = submit();
+    daemon_->offers.at(token_of(id)).replica = replica;
+    return id;
+  };
+  accept(offer_to(1));
+  for (int i = 0; i < 10; ++i)
+    refuse(offer_to(2), SLUICE_REFUSED, 400);
+  EXPECT_TRUE(daemon_->avoided_until_ms.empty());
+  for (const bool fails : {true, true, true, false}) {
+    const std::string id = offer_to(2);
+    refuse(id, SLUICE_DENIED, 0, SLUICE_NOT_DELIVERED);
+    EXPECT_EQ(field(id), fails ? "failed" : "waiting");
+    EXPECT_EQ(ask("status", id).bytes.contains("worker=acme"), fails);
+  }
+}
+
+TEST_F(Jobs, AHangingHandlerAndAForgottenPauseAreReportedAfterAnHour) {
+  const auto is_stalled = [this] {
+    return daemon_->scheduler().is_stalled(daemon_->scheduler().lanes().begin()->second);
+  };
+  const std::string id = submit();
+  daemon_->offers.at(token_of(id)).replica = 1;
+  accept(id);
+  submit();
+  run(1000);
+  run(3'000'000);
+  EXPECT_FALSE(is_stalled());
+  run(700'000);
+  EXPECT_TRUE(is_stalled());
+  daemon_->broker.active()->service.pauses().replace(1, {"@work"});
+  run(1000);
+  EXPECT_TRUE(is_stalled());
+  daemon_->scheduler().interrupt(true);
+  EXPECT_TRUE(ask("status", id).bytes.contains("interrupted"));
+}
+
+TEST_F(Jobs, DamagedPausesAreReported) {
+  daemon_->broker.active()->service.pauses().replace(1, {"@work"});
+  run();
+  sql("UPDATE sluice_data SET bytes = NULL");
+  restart();
+  EXPECT_TRUE(daemon_->broker.blockage().contains("pauses are damaged"));
 }
 
 TEST_F(Jobs, DeletedBytesCountTowardsABatch) {
@@ -143,8 +221,9 @@ TEST_F(Jobs, SuspectsRunTogetherAgainButOnlyTheCulpritFails) {
 TEST(JobReplicas, AreAvoidedOnlyWhileAnotherOneWorks) {
   ReplicaHealth health;
   for (Replica i = 0; i < 20; ++i)
-    EXPECT_EQ(health.failed(1 + i % 2, 0), 0);
+    EXPECT_EQ(health.failed(1 + i / 10, 0), 0);
   health.succeeded(2, 0);
+  health.failed(2, 0);
   std::int64_t now_ms = 0;
   for (const std::int64_t pause_ms : {100, 400, 1600, 6400, 25'600, 30'000}) {
     EXPECT_EQ(health.failed(1, now_ms), pause_ms);

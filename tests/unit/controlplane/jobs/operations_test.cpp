@@ -70,7 +70,8 @@ TEST_F(Jobs, TheConsolesViewChangesNothingAndCanHideTexts) {
     run();
     return text;
   };
-  for (const std::string& request : {"op=status&id=" + id, std::string("op=list")}) {
+  for (const std::string& request :
+       {"op=status&id=" + id, std::string("op=list"), std::string("op=list&limit=5")}) {
     EXPECT_TRUE(view(request, {}).contains(id));
     EXPECT_FALSE(view(request, {}, 2).contains(id));
     for (const bool keys : {false, true}) {
@@ -196,10 +197,11 @@ TEST_F(Jobs, AListAsksAboutThePassesOfJobsThatEndedEarlier) {
   for (const auto& [tenant, claims] : listing.take_questions())
     listing.take_answer(claims, std::exchange(state, PassState::kExpired));
   run();
-  std::string revoked;
+  std::map<std::string, int> revoked;
   for (Fields& line : lines_of(first->bytes))
-    revoked += line["revoked"];
-  EXPECT_EQ(revoked, '1' + std::string(31, '0'));
+    ++revoked[line["revoked"]];
+  EXPECT_EQ(revoked["1"], 1);
+  EXPECT_EQ(revoked["expired"], 31);
   const auto unanswered = daemon_->send("op=list&check_passes=1&after=" + first->fields["next"]);
   run();
   run(5000);
