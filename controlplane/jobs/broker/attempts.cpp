@@ -179,6 +179,8 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
   if (outcome || outcome.error().delivered == SLUICE_DELIVERED) accepted(token);
   if (outcome) {
     lane.succeeded(job);
+    // An earlier attempt can succeed while its replica is avoided, which clears that replica.
+    if (lane.health.avoids_any(now_ms())) transport_.avoid(lane.key, job.replica, 0);
     lane.health.succeeded(job.replica, now_ms());
     Header stored = job.header;
     Header done = stored;

@@ -124,6 +124,8 @@ TEST_F(Jobs, AReplicaIsAvoidedForDenialsButNotForInvalidJobs) {
     return id;
   };
   accept(offer_to(1));
+  const std::string running = offer_to(2);
+  accept(running);
   for (int i = 0; i < 10; ++i)
     refuse(offer_to(2), SLUICE_REFUSED, 400);
   EXPECT_TRUE(daemon_->avoided_until_ms.empty());
@@ -133,6 +135,9 @@ TEST_F(Jobs, AReplicaIsAvoidedForDenialsButNotForInvalidJobs) {
     EXPECT_EQ(field(id), fails ? "failed" : "waiting");
     EXPECT_EQ(ask("status", id).bytes.contains("worker=acme"), fails);
   }
+  EXPECT_GT(daemon_->avoided_until_ms[2], world_.steady_ms);
+  finish(running);
+  EXPECT_LE(daemon_->avoided_until_ms[2], world_.steady_ms);
 }
 
 TEST_F(Jobs, AHangingHandlerAndAForgottenPauseAreReportedAfterAnHour) {
