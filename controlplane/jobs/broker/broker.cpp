@@ -80,7 +80,7 @@ Broker::Task Broker::task_for(Work work, OnSuccess on_success) {
   task_ms_ = clock_.steady_ms();
   auto result = std::make_shared<decltype(work())>();
   return {[result, work = std::move(work)] { *result = work(); },
-          [this, result, on_success] {
+          [this, result, on_success = std::move(on_success)] {
             has_task_ = false;
             if (const std::int64_t lost = database_.take_lost(); lost != 0) {
               lost_transactions_ = lost_transactions() + lost;
