@@ -11,8 +11,10 @@
 
 results_mb=${RESULTS_MB:-80}
 room_mb=$((2 * results_mb + 1200))
-mkdir "$work/jobs"
-mount -t tmpfs -o "size=${room_mb}m" tmpfs "$work/jobs"
+for directory in "$work/jobs" "$postgres_data"; do
+  mkdir "$directory"
+  mount -t tmpfs -o "size=${room_mb}m" tmpfs "$directory"
+done
 jobs_settings="service-mb: $room_mb, tenant-mb: $room_mb" start_engine
 check "$results_mb MB of results are stored" "${load[@]}" fill "$results_mb"
 expired() { on_database 'SELECT count(*) FROM sluice_jobs WHERE data_bytes = 1000000'; }
