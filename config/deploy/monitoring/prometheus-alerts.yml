@@ -494,8 +494,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }}: Jobs have been due for five minutes, and none has started'
-          description: 'Run `sluice status` on the router. Remedy: `sluice status` shows the cause; remove it, or cancel
-            the jobs with `sluice job cancel`.'
+          description: 'Run `sluice status` on the router. Remedy: remove the reported cause, or cancel the jobs with
+            `sluice job cancel`.'
       - alert: SluiceJobsFailed
         expr: 'sluice_health_problems{problem="jobs_failed"} > 0'
         for: 1m

@@ -139,7 +139,7 @@ constexpr Row kRows[] = {
      jobs_previous_key},
     {"jobs_stalled", Severity::kHarms, {"SluiceJobsStalled"},
      "Jobs have been due for five minutes, and none has started",
-     "`sluice status` shows the cause; remove it, or cancel the jobs with `sluice job cancel`",
+     "remove the reported cause, or cancel the jobs with `sluice job cancel`",
      jobs_stalled},
     {"jobs_failed", Severity::kHarms, {"SluiceJobsFailed"},
      "Jobs have failed, and have not been retried or deleted",
