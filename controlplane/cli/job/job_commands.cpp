@@ -75,18 +75,41 @@ bool is_changed_by(const Invocation& args, std::string_view op, const JobStatus&
 
 std::string revoked_text(const Invocation& args, std::uint64_t count, std::string_view pass) {
   if (count == 0) return {};
-  const char* effect = args.has("skip-revoked") ? "were left out"
+  const char* effect = args.has("skip-revoked") ? "are left out"
                        : args.has("tenant")
                            ? "keep that pass and fail again; --skip-revoked leaves them out"
-                           : "now run with your pass; --skip-revoked leaves them out";
+                           : "will run with your pass; --skip-revoked leaves them out";
   return fmt::format("{} came from {}; such jobs {}", counted(count, "job"), pass, effect);
+}
+
+struct PassCounts {
+  bool is_known = true;
+  std::uint64_t revoked = 0;  // This includes the jobs whose tenant key has been removed.
+  std::uint64_t expired = 0;
+};
+
+// Warns of the jobs of invalid passes before a bulk retry starts any job.
+Result<PassCounts> review_passes(Context& c, Session& session) {
+  PassCounts counts;
+  const auto count = [&](const JobPage& page) {
+    for (const JobStatus& job : page.jobs) {
+      if (!is_changed_by(c.args, "retry", job)) continue;
+      counts.is_known &= job.is_revoked.has_value();
+      if (job.is_revoked == true) ++counts.revoked;
+      if (job.has_expired_pass) ++counts.expired;
+    }
+    return counts.is_known;
+  };
+  if (auto ok = session.each_page(count, true); !ok) return std::unexpected(ok.error());
+  if (!counts.is_known) print_warning(c, kUncheckedPasses);
+  print_warning(c, revoked_text(c.args, counts.revoked, "a revoked pass or a removed tenant key"));
+  print_warning(
+      c, revoked_text(c.args, counts.expired, "an expired pass, which may have been revoked"));
+  return counts;
 }
 
 Outcome apply_to_matches(Context& c, std::string_view op, std::string_view participle) {
   std::uint64_t changed = 0;
-  std::uint64_t revoked = 0;
-  std::uint64_t expired = 0;
-  bool knows_passes = true;
   std::string warning;
   const auto count = [&](const std::string& /*id*/, const Result<Reply>& reply) {
     if (!reply) return;  // The job was deleted after it was listed.
@@ -95,15 +118,14 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
     if (warning.empty()) warning = job.warning;
   };
   Session session(c);
+  const auto passes = op == "retry" ? review_passes(c, session) : PassCounts{.is_known = false};
+  if (!passes) return std::unexpected(passes.error());
   Progress progress(c, monotonic_ns());
   const auto apply = [&](const JobPage& page) -> Result<bool> {
     if (progress.due(monotonic_ns())) progress.print(counted(changed, "job"));
     std::vector<std::string> ids;
     for (const JobStatus& job : page.jobs) {
       if (!is_changed_by(c.args, op, job)) continue;
-      knows_passes &= job.is_revoked.has_value();
-      if (job.is_revoked == true) ++revoked;
-      if (job.has_expired_pass) ++expired;
       if ((job.is_revoked != true && !job.has_expired_pass) || !c.args.has("skip-revoked"))
         ids.push_back(job.id);
     }
@@ -111,19 +133,15 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
       return std::unexpected(done.error());
     return true;
   };
-  const auto ok = session.each_page(apply, op == "retry");
+  const auto ok = session.each_page(apply);
   progress.clear();
   if (ok || changed != 0) {
     JsonWriter json;
     json.begin_object().member(participle, changed);
-    if (op == "retry" && knows_passes) json.member("revoked", revoked).member("expired", expired);
+    if (passes->is_known)
+      json.member("revoked", passes->revoked).member("expired", passes->expired);
     c.print(c.json ? json.end_object().take()
                    : fmt::format("{} {}\n", participle, counted(changed, "job")));
-  }
-  if (op == "retry") {
-    print_warning(
-        c, knows_passes ? revoked_text(c.args, revoked, "a revoked pass") : kUncheckedPasses);
-    print_warning(c, revoked_text(c.args, expired, "an expired pass, which may have been revoked"));
   }
   print_warning(c, warning);
   return ok ? Outcome(kDone) : std::unexpected(ok.error());
@@ -221,10 +239,9 @@ Outcome job_list(Context& c) {
   if (!rows.empty()) c.print(job::table_text(rows, c.paint));
   if (!ok) return std::unexpected(ok.error());
   if (c.json) {
-    auto end = JsonWriter::object();
-    const std::string rest =
-        paused.empty() ? "}" : ", " + end.list("paused", paused).take().substr(1);
-    c.print(fmt::format("{}], \"more\": {}{}\n", seen == 0 ? kJsonHead : "", seen > limit, rest));
+    std::ranges::transform(paused, paused.begin(), json_text);
+    const std::string rest = paused.empty() ? "" : ", \"paused\": " + json_array(paused);
+    c.print(fmt::format("{}], \"more\": {}{}}}\n", seen == 0 ? kJsonHead : "", seen > limit, rest));
     return kDone;
   }
   if (seen == 0 || seen > limit)
