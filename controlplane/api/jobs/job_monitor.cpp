@@ -1,5 +1,6 @@
 #include "controlplane/api/jobs/job_monitor.hpp"
 
+#include <algorithm>
 #include <map>
 #include <string>
 
@@ -55,13 +56,21 @@ void JobMonitor::tick(std::uint64_t now_ns) {
   if (connection_ && now_ns > reported_ns_ + job_monitor::kSilenceNs) disconnected(*connection_);
   std::erase_if(served_ns_,
                 [this](const auto& one) { return !has_jobs(calls_.tenants(), one.first); });
-  const Id capability = id_of_name(jobs::kCapability);
   for (const auto& [id, tenant] : calls_.tenants()) {
     if (!tenant.jobs) continue;
-    if (!served_ns_.contains(id) || calls_.count_members(id, jobs::kCapability, capability) != 0)
-      served_ns_[id] = now_ns;
+    if (!served_ns_.contains(id) || is_served(id)) served_ns_[id] = now_ns;
   }
   if (served_ns_.empty()) attached_ns_.reset();
+}
+
+bool JobMonitor::is_served(std::uint16_t tenant) const {
+  return calls_.count_members(tenant, jobs::kCapability, id_of_name(jobs::kCapability)) != 0;
+}
+
+bool JobMonitor::is_served_elsewhere() const {
+  return !connection_ && std::ranges::all_of(calls_.tenants(), [this](const auto& tenant) {
+    return !tenant.second.jobs || is_served(tenant.first);
+  });
 }
 
 health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {

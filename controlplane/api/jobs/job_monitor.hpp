@@ -30,8 +30,12 @@ class JobMonitor {
   std::optional<std::uint64_t> connection() const { return connection_; }
   const jobs::link::Report& report() const { return report_; }
   health::JobFacts facts(std::uint64_t now_ns) const;
+  // Returns whether this router has no daemon, but every tenant with jobs has one.
+  bool is_served_elsewhere() const;
 
  private:
+  bool is_served(std::uint16_t tenant) const;
+
   calls::CallStats& calls_;
   std::optional<std::uint64_t> connection_;
   jobs::link::Report report_;

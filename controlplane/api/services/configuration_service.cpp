@@ -40,6 +40,22 @@ bool extends_jobs(const config::Config& now, const config::Config& next) {
          std::ranges::any_of(next.tenants, opts_in);
 }
 
+void note_moved_jobs(const config::Config& now, const config::Config& next,
+                     std::vector<std::string>& notes) {
+  if (std::ranges::none_of(now.tenants, &config::Tenant::jobs)) return;
+  if (now.jobs.directory != next.jobs.directory) {
+    notes.push_back(
+        "stored jobs do not follow jobs.directory; to keep them, stop sluice-jobs and move the "
+        "files in " +
+        now.jobs.directory + " before you start it again");
+  }
+  if (now.jobs.database_file != next.jobs.database_file) {
+    notes.emplace_back(
+        "sluice-jobs uses the new jobs.database-file after its restart, and does not copy jobs "
+        "between databases");
+  }
+}
+
 // An old revision can undo what was done about a key that had leaked.
 sluice::Status check_keys(const config::Config& now, const config::Config& next,
                           const Caller& caller, bool is_unaware, std::vector<std::string>& notes) {
@@ -84,6 +100,7 @@ Committer::Wish wish_of(const Request& request, const Caller& caller, bool is_un
                     "leaving a cluster requires a restart, so --confirm could not undo this "
                     "change; add --restart, or omit --confirm");
       }
+      note_moved_jobs(runtime.config(), next, notes);
       return check_keys(runtime.config(), next, caller, is_unaware, notes);
     });
   };

@@ -28,6 +28,7 @@ grpc::Status JobsService::Storage(grpc::ServerContext*, const api::JobStorageReq
     const jobs::link::Report& report = subsystems_.jobs->monitor().report();
     reply->set_directory(report.directory());
     reply->set_database_file(report.database_file());
+    reply->set_served_elsewhere(subsystems_.jobs->monitor().is_served_elsewhere());
     return grpc::Status::OK;
   });
 }

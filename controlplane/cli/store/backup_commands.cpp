@@ -11,10 +11,12 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
+#include <set>
 
 #include "config/change/history.hpp"
 #include "config/gateway.hpp"
 #include "config/os/file_error.hpp"
+#include "config/os/jobs_directories.hpp"
 #include "config/os/read_file.hpp"
 #include "config/os/store_mark.hpp"
 #include "controlplane/cli/config/this_router.hpp"
@@ -196,7 +198,9 @@ class Collector {
   // The list refers to the descriptors in `opened`.
   void add_jobs(const std::string& file, const config::Config& config, JobsFiles& opened) {
     // The default directory may belong to another router on this machine.
+    const auto used = config::read_jobs_directories(config.router.state_dir);
     const bool is_ours = file == config::kDefaultPath ||
+                         (used && std::ranges::count(*used, config.jobs.directory) != 0) ||
                          config.jobs.directory != config::Jobs().directory ||
                          std::ranges::any_of(config.tenants, &config::Tenant::jobs);
     if (!status_ || !is_ours) return;
@@ -312,24 +316,50 @@ std::string saved_text(const Context& c, const std::string& path, const BackupLi
       count(Role::kJobs) != 0 ? jobs : "");
 }
 
+// The reply is empty if the control plane is stopped, or is of release 0.5.0.
+Result<api::JobStorageReply> job_storage(Context& c, bool is_running) {
+  if (!is_running) return api::JobStorageReply();
+  auto used = c.client.call(api::JobStorageRequest());
+  if (!used && used.error().code() == ErrorCode::kUnsupported) return api::JobStorageReply();
+  return used;
+}
+
 // The daemon keeps its database until it is restarted, whatever the configuration says.
-Status check_jobs_are_in_place(Context& c, const config::Jobs& configured) {
-  const auto used = c.client.call(api::JobStorageRequest());
-  if (!used)
-    return used.error().code() == ErrorCode::kUnsupported ? Status()
-                                                          : std::unexpected(used.error());
+Status check_jobs_are_in_place(const api::JobStorageReply& used, const config::Jobs& configured) {
   std::error_code error;
-  if (used->directory().empty() ||
-      (fs::equivalent(used->directory(), configured.directory, error) &&
-       used->database_file().empty() == configured.database_file.empty()))
+  if (used.directory().empty() ||
+      (fs::equivalent(used.directory(), configured.directory, error) &&
+       used.database_file().empty() == configured.database_file.empty()))
     return {};
   return fail(
       ErrorCode::kUnavailable,
       fmt::format("sluice-jobs still uses {} with {}, so the backup would lack its jobs; undo "
                   "the change of jobs.directory or jobs.database-file, or stop sluice-jobs, "
                   "move its files and start it again",
-                  printable(used->directory()),
-                  used->database_file().empty() ? "SQLite" : "PostgreSQL"));
+                  printable(used.directory()),
+                  used.database_file().empty() ? "SQLite" : "PostgreSQL"));
+}
+
+void warn_of_missing_jobs(const std::string& file, const config::Config& config,
+                          bool is_served_elsewhere, JobsFiles& jobs) {
+  std::set<std::string> used;
+  if (const auto recorded = config::read_jobs_directories(config.router.state_dir)) {
+    used.insert(recorded->begin(), recorded->end());
+  } else {
+    jobs.warnings.push_back("the backup may lack the jobs of an earlier jobs.directory: " +
+                            recorded.error().message());
+  }
+  if (jobs.files.empty() && (!used.empty() || !is_served_elsewhere) &&
+      std::ranges::any_of(config.tenants, &config::Tenant::jobs)) {
+    jobs.warnings.push_back(
+        fmt::format("the backup contains no jobs, because {} has none; back up the router that "
+                    "runs sluice-jobs, or correct jobs.directory",
+                    config.jobs.directory));
+  }
+  // Release 0.5.0 has recorded no directories.
+  if (file == config::kDefaultPath) used.insert(config::Jobs().directory);
+  for (std::string& warning : warnings_of_jobs_left(used, config.jobs.directory))
+    jobs.warnings.push_back(std::move(warning));
 }
 
 // The list names files in `scratch` and `jobs`. `path`: of the backup; empty for a pipe.
@@ -365,15 +395,12 @@ Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scrat
     collector.add_configuration(file, *config);
   }
   if (scratch) collector.add_folder(Role::kStore, scratch->store());
-  if (auto ok = router->is_running ? check_jobs_are_in_place(c, config->jobs) : Status(); !ok)
+  const auto storage = job_storage(c, router->is_running);
+  if (!storage) return fail(storage.error(), "no backup was written");
+  if (auto ok = check_jobs_are_in_place(*storage, config->jobs); !ok)
     return fail(ok.error(), "no backup was written");
   collector.add_jobs(file, *config, jobs);
-  if (jobs.files.empty() && std::ranges::any_of(config->tenants, &config::Tenant::jobs)) {
-    jobs.warning = fmt::format(
-        "the backup contains no jobs, because {} has none; back up the "
-        "router that runs sluice-jobs, or correct jobs.directory",
-        config->jobs.directory);
-  }
+  warn_of_missing_jobs(file, *config, storage->served_elsewhere(), jobs);
   auto files = collector.take();
   if (!files) return std::unexpected(files.error());
   return BackupList{.router = config->router.name,
@@ -408,7 +435,7 @@ Outcome back_up(Context& c) {
   if (!bytes)
     return fail(bytes.error(), stream ? "the backup is incomplete" : "no backup was written");
   auto warnings = start_problems(*list, nullptr);
-  if (!jobs.warning.empty()) warnings.push_back(jobs.warning);
+  warnings.insert(warnings.end(), jobs.warnings.begin(), jobs.warnings.end());
   const auto text = saved_text(c, stream ? stream->name() : path.string(), *list, *bytes, warnings);
   const bool may_speak = !stream || !stream->is_same_as(STDERR_FILENO);  // as after 2>&1
   if (!stream || !stream->is_same_as(STDOUT_FILENO)) {

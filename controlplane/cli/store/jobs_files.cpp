@@ -57,10 +57,10 @@ class JobsDirectory {
   Status add_database_file() {
     namespace fs = std::filesystem;
     if (has("jobs.db")) {
-      found_.warning = fmt::format(
-          "the backup lacks the jobs in {}/jobs.db, because jobs.database-file "
-          "is set; delete that file if you no longer need them",
-          jobs_.directory);
+      found_.warnings.push_back(
+          fmt::format("the backup lacks the jobs in {}/jobs.db, because jobs.database-file "
+                      "is set; delete that file if you no longer need them",
+                      jobs_.directory));
     }
     const std::string name = fs::path(jobs_.database_file)
                                  .lexically_normal()
@@ -115,6 +115,26 @@ class JobsDirectory {
 
 Result<JobsFiles> open_jobs_files(const config::Jobs& jobs) {
   return JobsDirectory(jobs).open();
+}
+
+std::vector<std::string> warnings_of_jobs_left(const std::set<std::string>& used,
+                                               const std::string& current) {
+  namespace fs = std::filesystem;
+  std::vector<std::string> warnings;
+  for (const std::string& directory : used) {
+    std::error_code error;
+    const auto may_have = [&](const char* name) {
+      return fs::symlink_status(fs::path(directory) / name, error).type() !=
+             fs::file_type::not_found;
+    };
+    if (fs::equivalent(directory, current, error) || !(may_have("jobs.db") || may_have("jobs.key")))
+      continue;
+    warnings.push_back(
+        fmt::format("the backup lacks the jobs in {}, because jobs.directory is now {}; change the "
+                    "setting back, or delete the old files if you no longer need them",
+                    directory, current));
+  }
+  return warnings;
 }
 
 }  // namespace sluice::cli

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include <cstdint>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -22,12 +23,16 @@ struct JobsFiles {
   };
   struct stat directory{};
   std::vector<File> files;
-  std::string database_file;  // if it is outside the directory
-  std::string warning;        // why the backup may lack jobs
+  std::string database_file;          // if it is outside the directory
+  std::vector<std::string> warnings;  // why the backup may lack jobs
 };
 
 // Returns no files if the daemon has never run here. The snapshot of an SQLite database has no
 // name, and takes disk space until the result is destroyed.
 Result<JobsFiles> open_jobs_files(const config::Jobs& jobs);
+// Returns a warning for each directory in `used`, other than `current`, that may still hold jobs or
+// their key.
+std::vector<std::string> warnings_of_jobs_left(const std::set<std::string>& used,
+                                               const std::string& current);
 
 }  // namespace sluice::cli

@@ -21,6 +21,8 @@ launch_jobs j2 r2
 wait_for logged j2 event=standby
 is "an expression finds a replica at another router" \
   "$(result_of "$(job submit '@work and not beta' --data 'echo far')")" far
+ask_of r3 backup "$work/backup" >"$work/out" 2>&1
+check "a router without a daemon does not miss the jobs in its backup" not grep 'no jobs' "$work/out"
 
 role_of() { sed -nE 's/.* event=(active|standby|split) .*/\1/p' "$work/$1.log" | tail -n 1; }
 cut_off() { for network in lan core web; do ip -n switch link set dev "${network}1" nomaster; done; }

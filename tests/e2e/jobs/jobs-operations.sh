@@ -42,15 +42,28 @@ job cancel "$(job submit @later --data honest)" >"$work/out"
 becomes "the open job fails" failed shown .state
 retried() { job retry "$@" --json | query '"\(.retried) \(.revoked)"'; }
 is "a bulk retry can leave both out" "$(retried --to @later --skip-revoked)" '1 2'
-like "and otherwise warns" "$(job retry --state failed 2>&1 | xargs)" 'retried 1 job.*1 job came from a revoked pass'
+like "and otherwise warns first" "$(job retry --state failed 2>&1 | xargs)" '1 job came from a revoked pass.*retried 1'
 is "the operator deletes the other" "$(ask job delete --revoked --to @later --tenant 1)" 'deleted 1 job'
 
 # ---- Backups.
 back_up() { "$sluice" backup "$work/$1" --config "$work/r.yaml" 2>&1; }
 like "a backup has the daemon's files" "$(back_up whole | xargs -0)" 'It also contains'
-{ ask config set jobs.directory "$work/moved" && ask config commit; } >"$work/out"
+{ ask config set jobs.directory "$work/moved" && ask config commit; } >"$work/out" 2>&1
+check "the commit says that jobs do not move" grep "move the files in $work/jobs " "$work/out"
 check "the daemon asks for a restart after a move" wait_for logged j restart_needed
 check "a backup fails until then" refused "still uses $work/jobs" back_up stale
 stop j INT
 check "and warns if the new directory has no jobs" grep 'warning: the backup contains no jobs' <(back_up empty)
+[ "$engine" = sqlite ] || install -D "$work"/{jobs,moved}/jobs.key
+start_jobs j
+left_behind="warning: the backup lacks the jobs in $work/jobs,"
+check "it names the old directory after the daemon's restart" grep "$left_behind" <(back_up restarted)
+stop j INT
+stop r-cp
+check "also without the control plane" grep "$left_behind" <(back_up stopped)
+rm -r "$work/moved"
+mv "$work/jobs" "$work/moved"
+back_up complete >"$work/out"
+check "it has the files after their move" grep 'It also contains' "$work/out"
+check "and no longer warns" not grep 'warning: the backup' "$work/out"
 finish

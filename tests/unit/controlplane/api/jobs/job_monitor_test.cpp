@@ -51,6 +51,14 @@ TEST_F(JobMonitorTest, ATenantNeedsADaemonAfterAGracePeriod) {
   EXPECT_FALSE(after(60).has_vanished);
 }
 
+TEST_F(JobMonitorTest, KnowsWhetherOnlyAnotherRouterHasTheDaemon) {
+  EXPECT_FALSE(monitor_.is_served_elsewhere());
+  router_.offer("sluice/jobs/daemon/b-1", "sluice/jobs");
+  EXPECT_TRUE(monitor_.is_served_elsewhere());
+  add_backlog("@work");
+  EXPECT_FALSE(monitor_.is_served_elsewhere());
+}
+
 TEST_F(JobMonitorTest, ASilentDaemonIsMissedUntilJobsAreDisabled) {
   router_.offer("sluice/jobs/daemon/b-1", "sluice/jobs");
   add_backlog("@pay");

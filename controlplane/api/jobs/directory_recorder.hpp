@@ -1,0 +1,23 @@
+// Records the directory of sluice-jobs for later backups, without blocking on the disk. Use it from
+// the control thread only.
+#pragma once
+
+#include <string>
+
+#include "config/process/errands.hpp"
+
+namespace sluice::controlplane {
+
+class JobDirectoryRecorder {
+ public:
+  // Call this regularly, because only the next call repeats a failed write.
+  void record(const std::string& state_dir, const std::string& directory);
+
+ private:
+  // Only the writer's thread uses these two members.
+  std::string recorded_;
+  bool is_failing_ = false;
+  Errands writer_{"jobs-directory"};
+};
+
+}  // namespace sluice::controlplane
