@@ -37,8 +37,8 @@ static_assert(std::has_unique_object_representations_v<sluice_options> &&
 
 // Fills in the error's text, and keeps what does not fit for sluice_error_text().
 void tell_text(sluice_error& to, std::string_view text) noexcept;
-// Rejects a handler's reply or checkpoint. `text` must have static storage.
-int tell_oversized(sluice_error* error, const sluice_message* request, const char* text);
+// Rejects a checkpoint, and notes that in its attempt.
+int reject_oversized_checkpoint(const sluice_message* request, sluice_error* error);
 // Keeps the failed replicas of this error for sluice_error_members().
 void keep_members(const sluice_error& error, const MemberFailures& members) noexcept;
 

@@ -231,8 +231,7 @@ int sluice_job_save(const sluice_message* request, const void* data, size_t size
   return guarded(error, kFailed, [&] {
     if (!is_attempt(request, error)) return kFailed;
     if (data == nullptr && size != 0) return tell(error, SLUICE_INVALID, "the data is missing");
-    if (size > jobs::kMaxCheckpointBytes)
-      return tell_oversized(error, request, "a checkpoint can be at most 1 MiB long");
+    if (size > jobs::kMaxCheckpointBytes) return reject_oversized_checkpoint(request, error);
     const std::string_view bytes(static_cast<const char*>(data), size);
     if (is_made_by_hand(request)) return save_test_checkpoint(message_of(request), bytes, error);
     const auto reply = ask_in_attempt(message_of(request), {.op = "save", .bytes = bytes});

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstring>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -21,20 +22,17 @@ constexpr std::string_view kCutSign = "...";
 // occur while a program ends.
 thread_local std::array<char, SLUICE_MAX_ERROR_BYTES + 1> whole_text;
 
-// The latest attempt of a job whose reply or checkpoint was too large in this thread.
-struct OversizedOutput {
-  std::uint64_t token = 0;
-  std::string_view text;
-};
-thread_local OversizedOutput oversized_output;
+constexpr const char* kOversizedReply =
+    "a reply can be at most 16 MiB long; stream a longer reply in chunks";
+constexpr const char* kOversizedCheckpoint = "a checkpoint can be at most 1 MiB long";
 
-// Returns whether a handler fails with the error that its own reply or checkpoint has caused.
-bool reports_oversized(const sluice_message* request, Bytes text) {
-  sluice_job_attempt attempt{};
-  return !oversized_output.text.empty() && sluice_job_of(request, &attempt) != 0 &&
-         attempt.token == oversized_output.token &&
-         std::string_view(reinterpret_cast<const char*>(text.data()), text.size())
-             .contains(oversized_output.text);
+// Returns whether an attempt of a job fails because its own output is too large. A handler can
+// continue without a checkpoint, so that counts only if the handler passes on the error's text.
+bool fails_as_oversized(const Message& request, Bytes error_text) {
+  if (!request.job) return false;
+  const std::string_view text(reinterpret_cast<const char*>(error_text.data()), error_text.size());
+  return request.has_oversized_reply ||
+         (request.has_oversized_checkpoint && text.contains(kOversizedCheckpoint));
 }
 
 thread_local bool thread_is_exiting = false;
@@ -76,12 +74,14 @@ int answer(sluice_agent* agent, const sluice_message* request, Bytes bytes, std:
   if (request == nullptr || (request->flags & answers) == 0) {
     return tell(error, SLUICE_INVALID, "this message is not a request");
   }
-  if (bytes.size() > SLUICE_MAX_MESSAGE_BYTES) {
-    return tell_oversized(error, request,
-                          "a reply can be at most 16 MiB long; stream a longer reply in chunks");
-  }
-  if ((flags & SLUICE_REFUSE) != 0 && code == 0 && reports_oversized(request, bytes)) code = 413;
   Message& message = message_of(request);
+  if ((flags & SLUICE_REFUSE) != 0) {
+    if (code == 0 && fails_as_oversized(message, bytes)) code = 413;
+  } else if (message.job) {
+    message.has_oversized_reply = bytes.size() > SLUICE_MAX_MESSAGE_BYTES;
+  }
+  if (bytes.size() > SLUICE_MAX_MESSAGE_BYTES)
+    return tell(error, SLUICE_TOO_LARGE, kOversizedReply);
   switch (is_made_by_hand(request)
               ? record_reply(message, bytes, flags, code)
               : agent->core->reply(message.id, agent->core->reply_payload(message, bytes), flags,
@@ -100,10 +100,9 @@ int answer(sluice_agent* agent, const sluice_message* request, Bytes bytes, std:
 
 }  // namespace
 
-int tell_oversized(sluice_error* error, const sluice_message* request, const char* text) {
-  if (sluice_job_attempt attempt{}; sluice_job_of(request, &attempt) != 0)
-    oversized_output = {attempt.token, text};
-  return tell(error, SLUICE_TOO_LARGE, text);
+int reject_oversized_checkpoint(const sluice_message* request, sluice_error* error) {
+  message_of(request).has_oversized_checkpoint = true;
+  return tell(error, SLUICE_TOO_LARGE, kOversizedCheckpoint);
 }
 
 void tell_text(sluice_error& to, std::string_view text) noexcept {
@@ -203,6 +202,12 @@ void sluice_free(sluice_message* message) {
   const MessagePtr mine(&message_of(message));
   if (message->id == 0) return sluice_done(message, 0);
   if (mine->is_answered.load(std::memory_order_relaxed)) return;  // see is_open_request()
+  if (mine->has_oversized_reply && !is_made_by_hand(message)) {
+    sluice_agent agent{std::static_pointer_cast<Core>(mine->owner.lock()), {}};
+    if (agent.core)
+      sluice_fail(&agent, message, 0, kOversizedReply, std::strlen(kOversizedReply), nullptr);
+    return;
+  }
   const bool wants_answer = (message->flags & SLUICE_ANSWER_WANTED) != 0;
   if (const auto owner = mine->owner.lock()) owner->freed(message->id, wants_answer);
 }

@@ -272,8 +272,8 @@ static void handle(const char* job, const sluice_message* message) {
     } else if (is(order, "oversize")) {
       static char huge[17 << 20];
       sluice_error error = {0};
-      if (has(order, "text", "result")) sluice_reply(agent, message, huge, sizeof huge, 0, &error);
-      else sluice_job_save(message, huge, sizeof huge, &error);
+      if (has(order, "text", "result")) return (void)sluice_reply(agent, message, huge, sizeof huge, 0, NULL);
+      sluice_job_save(message, huge, sizeof huge, &error);
       return (void)sluice_fail(agent, message, 0, error.text, strlen(error.text), NULL);
     } else if (is(order, "block")) {
       begin("blocked", "job", job), end();

@@ -3,6 +3,7 @@
 
 #include <stdexcept>
 #include <string>
+#include <thread>
 #include <utility>
 
 #include "sluice/agent_testing.hpp"
@@ -22,6 +23,39 @@ TEST(HandlerAlone, SeesTheMessageAndItsReplyIsKept) {
   const auto empty = sluice::test_handle([](const sluice::Message&) {}, sluice::test_message(""));
   EXPECT_THAT(empty.parts, ::testing::IsEmpty());
   EXPECT_FALSE(empty.error);
+}
+
+TEST(HandlerAlone, OnlyItsOwnOversizedOutputEndsAJob) {
+  const std::string huge(17 << 20, 'x');
+  const auto code_after = [](const auto& output) {
+    sluice_message* message = nullptr;
+    const sluice_test_reply* reply = nullptr;
+    EXPECT_EQ(sluice_test_message("", 0, &message, &reply, nullptr), 0);
+    sluice_test_set_job(message, nullptr, 1, nullptr);
+    sluice_error error{};
+    std::thread([&] { output(message, &error); }).join();
+    const std::string text = std::string("failed: ") + error.text;
+    sluice_fail(nullptr, message, 0, text.data(), text.size(), nullptr);
+    const int code = reply->code;
+    sluice_free(message);
+    sluice_test_free(reply);
+    return code;
+  };
+  const auto replies = [&](sluice_message* message, sluice_error*) {
+    sluice_reply(nullptr, message, huge.data(), huge.size(), 0, nullptr);
+  };
+  const auto streams_instead = [&](sluice_message* message, sluice_error*) {
+    replies(message, nullptr);
+    sluice_reply(nullptr, message, "x", 1, SLUICE_PART, nullptr);
+  };
+  const auto saves = [&](sluice_message* message, sluice_error* error) {
+    sluice_job_save(message, huge.data(), huge.size(), error);
+  };
+  const auto continues = [&](sluice_message* message, sluice_error*) { saves(message, nullptr); };
+  EXPECT_EQ(code_after(replies), 413);
+  EXPECT_EQ(code_after(streams_instead), 0);
+  EXPECT_EQ(code_after(saves), 413);
+  EXPECT_EQ(code_after(continues), 0);
 }
 
 TEST(HandlerAlone, AJobKeepsItsCheckpointInMemory) {

@@ -60,6 +60,9 @@ struct Message : sluice_message {
   std::uint32_t place = 0;                // that it takes: the index of its HandlerSlots; 0: none
   std::atomic<bool> is_answered = false;  // by the program, which may ask from any thread
   bool was_read = false;                  // a first part: the program has read the last one
+  // The handler's latest reply, or one of its checkpoints, was too large. Any thread may set these.
+  std::atomic<bool> has_oversized_reply = false;
+  std::atomic<bool> has_oversized_checkpoint = false;
   std::optional<TraceContext> trace;
   std::unique_ptr<const JobOption> job;  // is null unless this is an attempt of a job
   std::atomic<std::uint32_t> lends = 0;  // further owners: see Payload::lend()
