@@ -5,7 +5,6 @@
 #include <string>
 
 #include "dataplane/gateway/common/json.hpp"
-#include "dataplane/gateway/http/json_outline.hpp"
 #include "dataplane/gateway/http/reply_body.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/text.hpp"
@@ -16,18 +15,6 @@ namespace {
 
 constexpr std::string_view kJson = "application/json";
 constexpr std::string_view kEvents = "text/event-stream";
-
-// Returns the size of the first JSON object or array if another one follows it directly, and
-// otherwise the size of the text.
-std::size_t first_value_size(std::string_view text) {
-  JsonOutline outline;
-  std::size_t size = 0;
-  while (size < text.size() && (size == 0 || outline.is_open()))
-    outline.add(text.substr(size++, 1));
-  const std::string_view rest = text.substr(size);
-  return outline.is_complete() && (rest.starts_with('{') || rest.starts_with('[')) ? size
-                                                                                   : text.size();
-}
 
 class Replay final : public Handler {
  public:
@@ -57,9 +44,10 @@ class Replay final : public Handler {
 
  private:
   // A streamed result has no sizes if an earlier release has stored it, or if there were too many.
+  // It is then one part.
   Part next_part() {
     const std::size_t size = sizes_.empty()
-                                 ? first_value_size(rest_)
+                                 ? rest_.size()
                                  : std::strtoul(std::string(cut(sizes_, ',')).c_str(), nullptr, 10);
     const std::string_view data = rest_.substr(0, size);
     rest_.remove_prefix(data.size());
@@ -81,18 +69,24 @@ class Replay final : public Handler {
 }  // namespace
 }  // namespace job_result
 
+std::string_view stored_content_type(const HttpRequest& request, std::string_view bytes) {
+  const bool is_json = request.accepts(job_result::kJson) && is_json_value(bytes);
+  return is_json ? job_result::kJson : "application/octet-stream";
+}
+
 std::unique_ptr<Handler> write_job_result(Exchange& exchange, const Id& from,
                                           std::string_view bytes, std::string_view chunks) {
   const HttpRequest& request = exchange.request();
   const std::string sender = to_string(from);
   const std::array<Headers::value_type, 2> headers{
       {{"Cache-Control", "no-store"}, {"Sluice-From", sender}}};
-  const bool is_json = request.accepts(job_result::kJson) && is_json_value(bytes);
+  const std::string_view type = stored_content_type(request, bytes);
   const bool has_events = request.accepts(job_result::kEvents);
   // A client that also accepts JSON gets a stream only if the handler has streamed.
   const bool is_whole = request.accepts(job_result::kJson) && !chunks.contains(',');
-  if (is_json || is_whole || !(has_events || request.accepts("application/x-ndjson"))) {
-    exchange.respond(200, is_json ? job_result::kJson : "application/octet-stream", bytes, headers);
+  if (type == job_result::kJson || is_whole ||
+      !(has_events || request.accepts("application/x-ndjson"))) {
+    exchange.respond(200, type, bytes, headers);
     return nullptr;
   }
   if (const auto refusal = exchange.charge(bytes.size() + chunks.size())) {

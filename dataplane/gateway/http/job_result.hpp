@@ -9,6 +9,9 @@
 
 namespace sluice::gateway {
 
+// Returns the Content-Type of a payload or result that is sent unchanged.
+std::string_view stored_content_type(const HttpRequest& request, std::string_view bytes);
+
 // `chunks` lists the sizes of the result's chunks, and may be empty. Unless the returned handler is
 // null, it needs the calls of on_room().
 std::unique_ptr<Handler> write_job_result(Exchange& exchange, const Id& from,

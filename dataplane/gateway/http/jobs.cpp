@@ -113,7 +113,8 @@ class JobCall final : public Handler {
         job_client::JobStatus::of(reply->fields, op_ == "status" ? reply->bytes : "");
     if (CallRecord* record = exchange_.record()) record->job = for_record(status.id);
     if (op_ == "payload")
-      return exchange_.respond(200, type_of(reply->bytes), reply->bytes, std::array{kNoStore});
+      return exchange_.respond(200, stored_content_type(exchange_.request(), reply->bytes),
+                               reply->bytes, std::array{kNoStore});
     if (op_ == "result" && !status.is_open())
       return write_result(status, reply->bytes, reply->fields["chunks"]);
     const bool is_accepted = op_ == "result" || op_ == "submit";
@@ -122,11 +123,6 @@ class JobCall final : public Handler {
     const std::array headers{kNoStore, Header{"Location", location}};
     exchange_.respond(is_accepted ? 202 : 200, kJson, status_json(status) + '\n',
                       Headers(headers).first(is_accepted ? 2 : 1));
-  }
-
-  std::string_view type_of(std::string_view bytes) const {
-    const bool is_json = exchange_.request().accepts(kJson) && is_json_value(bytes);
-    return is_json ? kJson : "application/octet-stream";
   }
 
   void write_page(const job_client::Reply& reply) {

@@ -95,7 +95,8 @@ TEST_F(JobRoutes, AResultHasTheFormatsOfAStreamedReply) {
   EXPECT_THAT(result(ndjson, "\nhi").headers, Contains(Pair("Cache-Control", "no-store")));
   EXPECT_EQ(result(ndjson, "\n").type, ndjson);
   EXPECT_EQ(result(ndjson, "&chunks=2,3,1\nhi[1]7").body, "\"hi\"\n[1]\n\"7\"\n");
-  EXPECT_EQ(result(ndjson, "\n{\"n\":\"}{\"}{\"n\":2}").body, "{\"n\":\"}{\"}\n{\"n\":2}\n");
+  EXPECT_EQ(result(ndjson, "&chunks=3,3\n[1][2]").body, "[1]\n[2]\n");
+  EXPECT_EQ(result("text/event-stream", "\n[1][2]").events.size(), 1U);
   EXPECT_EQ(result(ndjson, "&chunks=x,99,5\nhi").body, "\"hi\"\n");
   EXPECT_EQ(result("text/event-stream", "&chunks=1,1\nab").events.size(), 2U);
   EXPECT_EQ(result("application/json, text/event-stream", "\nhi").body, "hi");
