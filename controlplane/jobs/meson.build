@@ -23,7 +23,7 @@ jobs_dep = declare_dependency(dependencies: jobs_parts, link_with: static_librar
   'store/postgres_bulk.cpp', 'store/sqlite.cpp', 'store/tables.cpp', 'store/vault.cpp',
   'broker/attempts.cpp', 'broker/broker.cpp', 'broker/database_queue.cpp', 'broker/lane.cpp', 'broker/ledger.cpp',
   'broker/request.cpp', 'broker/scheduler.cpp', 'broker/service.cpp', 'broker/sweeper.cpp', 'broker/usage.cpp',
-  'broker/history.cpp', 'broker/listing.cpp', 'broker/pauses.cpp', 'broker/status.cpp', 'broker/view.cpp',
+  'broker/history.cpp', 'broker/listing.cpp', 'broker/pauses.cpp', 'broker/status.cpp', 'broker/status_line.cpp',
   dependencies: jobs_parts, override_options: grouped))
 
 sluice_jobs = executable('sluice-jobs', 'main.cpp',

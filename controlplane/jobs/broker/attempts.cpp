@@ -195,7 +195,11 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
         {.terms = &terms, .kind = Kind::kResult, .data = outcome->SerializeAsString()});
   }
   const Failure& failure = outcome.error();
-  if (now_ms() >= job.ends_ms || is_timeout(job, failure, now_ms())) return on_timer(job);
+  if (now_ms() >= job.ends_ms || is_timeout(job, failure, now_ms())) {
+    // The job reports the time limit, and the attempt keeps the handler's own error.
+    if (failure.reason == SLUICE_REFUSED) record_error(job.body->attempt, failure);
+    return on_timer(job);
+  }
   if (now_ms() >= attempt->second.ends_ms || grant_free_retry(job, failure)) {
     lane.backoff_until_ms = now_ms() + 50;  // A worker may return every job at once.
     review_ms_ = std::min(review_ms_, lane.backoff_until_ms);
@@ -213,6 +217,8 @@ void Scheduler::finished(std::uint64_t token, std::expected<StoredResult, Failur
 
 bool Scheduler::blame_replica(OpenJob& job, const Failure& failure) {
   JobLane& lane = *job.lane;
+  // A router's denial, as by a content rule, says nothing about the replica that answered last.
+  if (failure.reason == SLUICE_DENIED && failure.notice != NoticeReason::kNone) return false;
   // With affinity, a replica gets only its own jobs, which may be what fails.
   const bool may_be_the_job = transport_.has_affinity(lane.key) || is_final(failure) ||
                               job.body->attempt.has_retry_delay_ms();
@@ -224,8 +230,11 @@ bool Scheduler::blame_replica(OpenJob& job, const Failure& failure) {
 }
 
 void Scheduler::count_failure(OpenJob& job, const Failure& failure) {
-  // An offer that only probes an avoided replica is not an attempt.
-  if (blame_replica(job, failure) && failure.delivered == SLUICE_NOT_DELIVERED) return requeue(job);
+  // An offer that only probes an avoided replica is not an attempt. With affinity, no other replica
+  // can take the job, so the denial is final.
+  if (blame_replica(job, failure) && failure.delivered == SLUICE_NOT_DELIVERED &&
+      !transport_.has_affinity(job.lane->key))
+    return requeue(job);
   if (job.body->attempt.worker().empty())
     job.body->attempt.set_worker(transport_.worker_name(job.token));
   Header next = job.header;

@@ -10,6 +10,15 @@ Broker::Leadership::Leadership(Broker& broker, bool is_restored)
       scheduler(ledger, broker.transport_, ++broker.seed_),
       sweeper(ledger, scheduler, is_restored) {}
 
+void Broker::Leadership::delete_tenant(std::uint16_t tenant, const Sweeper::OnDeleted& on_done,
+                                       Sweeper::OnDeleted on_incomplete) {
+  // The pauses go last, so that none of their jobs starts.
+  const auto delete_pauses = [this, tenant, on_done](std::uint64_t count) {
+    pauses.replace(tenant, {}, [on_done, count] { on_done(count); });
+  };
+  sweeper.delete_tenant(tenant, delete_pauses, std::move(on_incomplete));
+}
+
 Broker::Broker(Database::Options database, const agentlib::Key& key, const StorageLimits& limits,
                WorkerTransport& transport, std::uint64_t seed)
     : vault_(key),
@@ -30,6 +39,14 @@ void Broker::handle(agentlib::MessagePtr message, OnReply on_reply) {
   leadership_->service.handle(std::move(message), std::move(on_reply));
 }
 
+void Broker::view(std::uint16_t tenant, std::string_view request, VisibleTexts visible,
+                  OnReply on_reply) {
+  auto parsed = parse_request(request);
+  if (!parsed) return on_reply(std::unexpected(parsed.error()));
+  if (active() == nullptr || error_) return on_reply(std::unexpected(unavailable()));
+  leadership_->service.view(tenant, std::move(*parsed), visible, std::move(on_reply));
+}
+
 void Broker::note_error(Error error, std::int64_t since_ms) {
   if (!error_) error_since_ms_ = since_ms;
   error_ = std::move(error);
@@ -48,6 +65,7 @@ std::optional<Broker::Task> Broker::advance() {
     note_error({ErrorCode::kTimeout, "the database has not responded for 5 s"}, task_ms_);
   if (Leadership* leadership = active()) {
     leadership->scheduler.advance(!resigns && !error_ && is_eligible_);
+    leadership->listing.advance();
     leadership->service.advance();
     leadership->sweeper.advance();
     resigns = resigns && leadership->scheduler.interrupt(now_ms >= stop_ms_);

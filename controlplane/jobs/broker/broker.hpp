@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include "controlplane/jobs/broker/service.hpp"
 #include "controlplane/jobs/broker/sweeper.hpp"
 #include "controlplane/jobs/store/database.hpp"
@@ -27,10 +28,17 @@ class Broker {
   struct Leadership {
     // `is_restored` means that the database was restored from a backup.
     Leadership(Broker& broker, bool is_restored);
+    bool has_loaded() const noexcept { return pauses.has_loaded() && sweeper.has_loaded(); }
+    // Works like Sweeper::delete_tenant(), and also deletes the tenant's pauses.
+    void delete_tenant(std::uint16_t tenant, const Sweeper::OnDeleted& on_done,
+                       Sweeper::OnDeleted on_incomplete);
 
     Ledger ledger;
     Scheduler scheduler;
-    JobService service{ledger, scheduler};
+    StatusWriter status{ledger, scheduler};
+    Listing listing{ledger, status};
+    Pauses pauses{ledger, scheduler};
+    JobService service{ledger, scheduler, status, listing, pauses};
     Sweeper sweeper;
   };
 
@@ -45,6 +53,8 @@ class Broker {
   // Carries out a client's request, or rejects it if this daemon is not active or the database has
   // an error. Calls `on_reply` exactly once, now or later.
   void handle(agentlib::MessagePtr message, OnReply on_reply);
+  // Works like handle(), for JobService::view().
+  void view(std::uint16_t tenant, std::string_view request, VisibleTexts visible, OnReply on_reply);
   // Runs expired timers, starts attempts, and returns the next database task if one is needed. It
   // returns no further task until the previous one has finished.
   std::optional<Task> advance();
@@ -64,7 +74,7 @@ class Broker {
   bool is_leader() const noexcept { return leadership_ != nullptr; }
   // Returns null unless this daemon is the leader, and has loaded its jobs.
   Leadership* active() const noexcept {
-    return leadership_ && leadership_->sweeper.has_loaded() ? leadership_.get() : nullptr;
+    return leadership_ && leadership_->has_loaded() ? leadership_.get() : nullptr;
   }
   // The id is empty until the database has been read for the first time.
   const std::string& database_id() const noexcept { return database_id_; }
@@ -78,7 +88,7 @@ class Broker {
   std::string blockage() const {
     if (!leadership_) return "";
     std::string text = leadership_->ledger.database_queue().blockage();
-    if (text.empty() && leadership_->service.pauses().is_damaged())
+    if (text.empty() && leadership_->pauses.is_damaged())
       text = "stored pauses are damaged, so their jobs run; pause the destinations again";
     return text;
   }

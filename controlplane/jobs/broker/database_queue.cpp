@@ -14,14 +14,9 @@ std::int64_t size_of(const Parts& parts) noexcept {
   return std::ssize(parts.terms) + std::ssize(parts.error) + std::ssize(parts.data);
 }
 
-// Returns whether the change stores the payload, a checkpoint or the result of a job.
-bool stores_data(const RowChange& change) noexcept {
-  return !change.row.parts.data.empty() && change.row.parts.kind <= Kind::kResult;
-}
-
 std::int64_t deleted_by(const RowChange& change, const std::optional<Header>& before) noexcept {
   if (change.action == RowChange::kErase) return change.row.header.bytes();
-  if (!before || !stores_data(change)) return 0;
+  if (!before || !change.stores_data()) return 0;
   return change.row.parts.kind == Kind::kResult ? before->bytes() : before->checkpoint_bytes;
 }
 
@@ -36,7 +31,11 @@ void DatabaseQueue::write(RowChange change, OnCommit on_commit,
 }
 
 void DatabaseQueue::add(Write write) {
-  const auto [entry, is_new] = pending_.try_emplace(write.change.row.header.id);
+  const JobRow& row = write.change.row;
+  const Subject subject = write.change.action == RowChange::kStorePauses
+                              ? Subject{.tenant = row.lane.tenant}
+                              : Subject{.job = row.header.id};
+  const auto [entry, is_new] = pending_.try_emplace(subject);
   Pending& job = entry->second;
   count(job, job.writes.emplace_back(std::move(write)), 1);
   if (is_new) enqueue(entry->first, job);
@@ -47,64 +46,60 @@ void DatabaseQueue::count(Pending& job, const Write& write, int sign) {
   const std::int64_t bytes = sign * (std::int64_t{sizeof job + sizeof write} + size_of(parts));
   job.bytes += bytes;
   backlog_bytes_ += bytes;
-  if (job.blocked_ms != kNeverMs) blocked_bytes_ += bytes;
+  if (job.blocked_ms != kNeverMs) blocked_.add_bytes(bytes);
   if (!write.is_mark) (parts.kind == Kind::kCheckpoint ? job.checkpoints : job.changes) += sign;
 }
 
 void DatabaseQueue::set_blocked(Pending& job, std::int64_t since_ms) {
-  if (std::exchange(job.blocked_ms, since_ms) != kNeverMs) blocked_bytes_ -= job.bytes;
-  if (since_ms != kNeverMs) blocked_bytes_ += job.bytes;
+  if (std::exchange(job.blocked_ms, since_ms) != kNeverMs) blocked_.add_bytes(-job.bytes);
+  if (since_ms != kNeverMs) blocked_.add_bytes(job.bytes);
   for (Find& find : std::exchange(job.lookups, {}))
     lookups_.push(std::move(find));
 }
 
-void DatabaseQueue::enqueue(const Id& id, const Pending& job) {
-  if (job.writes.empty()) return void(pending_.erase(id));
-  (job.writes.front().change.action == RowChange::kErase ? deletions_ : changes_).push(id);
+void DatabaseQueue::enqueue(const Subject& subject, const Pending& job) {
+  if (job.writes.empty()) return void(pending_.erase(subject));
+  (job.writes.front().change.action == RowChange::kErase ? deletions_ : changes_).push(subject);
 }
 
 void DatabaseQueue::find(const RowLookup& lookup, OnRow on_row, OnBlocked on_blocked) {
-  if (unreadable_.contains({lookup.id, lookup.data})) return on_blocked(nullptr);
+  if (blocked_.is_blocked(lookup)) return on_blocked(nullptr);
   Find find{lookup, std::move(on_row), std::move(on_blocked)};
-  const auto job = pending_.find(lookup.id);
+  const auto job = pending_.find({lookup.id});
   if (job != pending_.end() && job->second.changes != 0 && job->second.blocked_ms == kNeverMs)
     return job->second.lookups.push_back(std::move(find));
   lookups_.push(std::move(find));
 }
 
 bool DatabaseQueue::is_changing(const Id& id) const {
-  const auto job = pending_.find(id);
+  const auto job = pending_.find({id});
   return job != pending_.end() && job->second.changes != 0;
 }
 
-std::string DatabaseQueue::blockage() const {
-  const bool lasts =
-      blocked_bytes_ != 0 || !unreadable_.empty() || now_ms() < query_blocked_until_ms_;
-  return lasts ? blockage_ : "";
-}
-
 void DatabaseQueue::discard(const Id& id, bool is_cancelled) {
-  Pending& job = pending_.at(id);
+  Pending& job = pending_.at({id});
   const Write& first = job.writes.front();
   const auto mark = marks_.extract(id);
   const Header& latest = mark.empty() ? job.writes.back().change.row.header : mark.mapped();
-  const Discarded discarded{first.change.row.lane, first.before, latest,
-                            first.change.row.parts.kind,
-                            is_cancelled || latest.state == State::kCancelled};
-  changes_.remove(id);
+  Discarded discarded{first.change.row.lane, first.before, latest, first.change.row.parts.kind,
+                      is_cancelled || latest.state == State::kCancelled};
+  changes_.remove({id});
   set_blocked(job, kNeverMs);
   for (; !job.writes.empty() && job.writes.front().change.action != RowChange::kErase;
-       job.writes.pop_front())
-    count(job, job.writes.front(), -1);
+       job.writes.pop_front()) {
+    const Write& write = job.writes.front();
+    count(job, write, -1);
+    if (!write.change.row.parts.terms.empty()) discarded.terms = write.change.row.parts.terms;
+  }
   const bool is_erased = !job.writes.empty();
-  enqueue(id, job);
+  enqueue({id}, job);
   if (!is_erased) on_discard_(discarded);
 }
 
 // ---- Taking turns.
 
 std::optional<DatabaseQueue::Batch> DatabaseQueue::begin_batch(bool needs_commit, bool may_read) {
-  std::erase_if(unreadable_, [this](const auto& entry) { return entry.second <= now_ms(); });
+  blocked_.expire_lookups(now_ms());
   for (int turn = 0; turn < kWorkCount; ++turn) {
     work_ = static_cast<Work>((work_ + 1) % kWorkCount);
     if (work_ == kLookups && may_read && lookups_.is_ready(now_ms())) return begin_lookups();
@@ -124,7 +119,7 @@ void DatabaseQueue::end_batch(std::int64_t took_ms) {
   if (work_ == kLookups) {
     end_lookups(took_ms);
   } else if (work_ == kQueries) {
-    if (queries_.is_isolated()) query_blocked_until_ms_ = 0;
+    if (queries_.is_isolated()) blocked_.report_query_until(0);
     Page page = std::exchange(page_, {});
     queries_.succeed(now_ms(), took_ms, kBatchMs).front().on_page(page);
   } else if (work_ == kChanges) {
@@ -142,8 +137,8 @@ void DatabaseQueue::fail_batch(std::int64_t took_ms, const Error& error) {
   if (work_ != kQueries)
     return fail_commit(work_ == kChanges ? changes_ : deletions_, took_ms, error);
   if (queries_.is_isolated()) {
-    blockage_ = error.message();
-    query_blocked_until_ms_ = now_ms() + 2 * BatchQueue<Query>::max_pause_ms(took_ms);
+    blocked_.set_cause(error.message());
+    blocked_.report_query_until(now_ms() + 2 * BatchQueue<Query>::max_pause_ms(took_ms));
     if (const auto on_failure = queries_.batch().front().on_failure) {
       queries_.batch().clear();
       on_failure();
@@ -168,10 +163,10 @@ std::int64_t DatabaseQueue::plan(Pending& job) {
   return total;
 }
 
-DatabaseQueue::Batch DatabaseQueue::begin_commit(BatchQueue<Id>& queue) {
-  queue.begin(now_ms(), [this](const Id& id) { return plan(pending_.at(id)); });
-  for (const Id& id : queue.batch()) {
-    Pending& job = pending_.at(id);
+DatabaseQueue::Batch DatabaseQueue::begin_commit(BatchQueue<Subject>& queue) {
+  queue.begin(now_ms(), [this](const Subject& subject) { return plan(pending_.at(subject)); });
+  for (const Subject& subject : queue.batch()) {
+    Pending& job = pending_.at(subject);
     auto write = job.writes.begin();
     for (std::int32_t i = 0; i < job.in_batch; ++i, ++write)
       batch_.push_back(std::move(write->change));
@@ -179,10 +174,10 @@ DatabaseQueue::Batch DatabaseQueue::begin_commit(BatchQueue<Id>& queue) {
   return {.changes = batch_};
 }
 
-void DatabaseQueue::return_changes(const std::vector<Id>& ids) {
+void DatabaseQueue::return_changes(const std::vector<Subject>& subjects) {
   auto change = batch_.begin();
-  for (const Id& id : ids) {
-    Pending& job = pending_.at(id);
+  for (const Subject& subject : subjects) {
+    Pending& job = pending_.at(subject);
     auto write = job.writes.begin();
     for (std::int32_t i = 0; i < job.in_batch; ++i, ++write, ++change)
       write->change = std::move(*change);
@@ -190,48 +185,46 @@ void DatabaseQueue::return_changes(const std::vector<Id>& ids) {
   batch_.clear();
 }
 
-void DatabaseQueue::end_commit(const std::vector<Id>& ids) {
-  return_changes(ids);
+void DatabaseQueue::end_commit(const std::vector<Subject>& subjects) {
+  return_changes(subjects);
   std::vector<OnCommit> callbacks;
-  for (const Id& id : ids) {
-    Pending& job = pending_.at(id);
+  for (const Subject& subject : subjects) {
+    Pending& job = pending_.at(subject);
     job.has_failed = false;
     set_blocked(job, kNeverMs);
     for (; job.in_batch != 0; --job.in_batch, job.writes.pop_front()) {
       Write& write = job.writes.front();
       count(job, write, -1);
-      if (stores_data(write.change)) unstored_jobs_ = 0;
+      if (write.change.stores_data()) blocked_.note_stored_data();
       if (write.on_commit) callbacks.push_back(std::move(write.on_commit));
     }
-    enqueue(id, job);
+    enqueue(subject, job);
   }
   for (const OnCommit& on_commit : callbacks)
     on_commit();
 }
 
-void DatabaseQueue::fail_commit(BatchQueue<Id>& queue, std::int64_t took_ms, const Error& error) {
-  constexpr std::int64_t kDiscardMs = 60'000;
-  constexpr std::int64_t kMaxBlockedBytes = 128 << 20;
+void DatabaseQueue::fail_commit(BatchQueue<Subject>& queue, std::int64_t took_ms,
+                                const Error& error) {
   return_changes(queue.batch());
-  for (const Id& id : queue.batch()) {
-    Pending& job = pending_.at(id);
-    if (!std::exchange(job.has_failed, true) && stores_data(job.writes.front().change))
-      ++unstored_jobs_;
+  for (const Subject& subject : queue.batch()) {
+    Pending& job = pending_.at(subject);
+    if (!std::exchange(job.has_failed, true) && job.writes.front().change.stores_data())
+      blocked_.note_unstored_job();
   }
   if (!queue.is_isolated()) return queue.fail(now_ms(), took_ms);
-  const Id id = queue.batch().front();
+  const Subject subject = queue.batch().front();
   queue.fail(now_ms(), took_ms);
-  Pending& job = pending_.at(id);
+  Pending& job = pending_.at(subject);
   set_blocked(job, std::min(job.blocked_ms, now_ms()));
-  blockage_ = "job " + to_string(id) + ": " + error.message();
-  const RowChange& change = job.writes.front().change;
-  const bool awaits_space =
-      error.code() == ErrorCode::kExhausted && change.action != RowChange::kInsert;
-  // While the database stores nothing, the minute does not begin.
-  if (stores_nothing() && change.action != RowChange::kInsert) job.blocked_ms = now_ms();
-  if (stores_data(change) && !awaits_space &&
-      (now_ms() >= job.blocked_ms + kDiscardMs || blocked_bytes_ > kMaxBlockedBytes))
-    discard(id, false);
+  const std::string name = subject.tenant
+                               ? "the pauses of tenant " + std::to_string(*subject.tenant)
+                               : "job " + to_string(subject.job);
+  blocked_.set_cause(name + ": " + error.message());
+  const auto verdict =
+      blocked_.verdict_on(job.writes.front().change, error, now_ms() - job.blocked_ms);
+  if (verdict == BlockedWork::Verdict::kAwaitRepair) job.blocked_ms = now_ms();
+  if (verdict == BlockedWork::Verdict::kDiscard) discard(subject.job, false);
 }
 
 // ---- Reads.
@@ -261,7 +254,7 @@ void DatabaseQueue::end_lookups(std::int64_t took_ms) {
       deferred.push_back(std::move(find));
       continue;
     }
-    const auto entry = pending_.find(find.lookup.id);
+    const auto entry = pending_.find({find.lookup.id});
     Pending* job = entry != pending_.end() ? &entry->second : nullptr;
     // A steady stream of checkpoints must not hold up the lookups that do not read them.
     if (job == nullptr ||
@@ -271,7 +264,7 @@ void DatabaseQueue::end_lookups(std::int64_t took_ms) {
       job->lookups.push_back(std::move(find));
     } else {
       const RowChange& change = job->writes.front().change;
-      find.on_blocked(stores_data(change) ? &change.row.lane : nullptr);
+      find.on_blocked(change.stores_data() ? &change.row.lane : nullptr);
     }
   }
   for (; !deferred.empty(); deferred.pop_back())
@@ -282,9 +275,8 @@ void DatabaseQueue::fail_lookups(std::int64_t took_ms, const Error& error) {
   if (lookups_.is_isolated()) {
     const Find find = std::move(lookups_.batch().front());
     lookups_.batch().clear();
-    unreadable_[{find.lookup.id, find.lookup.data}] =
-        now_ms() + BatchQueue<Find>::max_pause_ms(took_ms);
-    blockage_ = "job " + to_string(find.lookup.id) + ": " + error.message();
+    blocked_.block(find.lookup, now_ms() + BatchQueue<Find>::max_pause_ms(took_ms));
+    blocked_.set_cause("job " + to_string(find.lookup.id) + ": " + error.message());
     find.on_blocked(nullptr);
   }
   lookups_.fail(now_ms(), took_ms);

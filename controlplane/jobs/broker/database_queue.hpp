@@ -7,13 +7,13 @@
 
 #include <functional>
 #include <list>
-#include <map>
 #include <optional>
 #include <span>
 #include <string>
 #include <unordered_map>
 #include <vector>
 #include "controlplane/jobs/broker/batch_queue.hpp"
+#include "controlplane/jobs/broker/blocked_work.hpp"
 #include "controlplane/jobs/broker/clock.hpp"
 #include "controlplane/jobs/store/sql.hpp"
 
@@ -44,6 +44,7 @@ class DatabaseQueue {
     Header latest;                 // The changes would have led to this header.
     Kind kind = Kind::kPayload;    // This part could not be stored.
     bool is_cancelled = false;
+    std::string terms = {};  // These are the latest encrypted terms among the changes, if any.
   };
 
   explicit DatabaseQueue(const JobClock& clock) : clock_(clock) {}
@@ -56,8 +57,8 @@ class DatabaseQueue {
   // Calls one of the two callbacks. It may call `on_blocked` before it returns.
   void find(const RowLookup& lookup, OnRow on_row, OnBlocked on_blocked);
   void query(Query query) { queries_.push(std::move(query)); }
-  // Gives up on the payload, checkpoint or result that blocks a job. This happens by itself after a
-  // minute, except that checkpoints and results wait for a full disk, and while stores_nothing().
+  // Gives up on the payload, checkpoint or result that blocks a job. This also happens when
+  // BlockedWork decides so.
   void discard(const Id& id, bool is_cancelled);
   void observe_discards(std::function<void(const Discarded&)> observer) {
     on_discard_ = std::move(observer);
@@ -69,9 +70,9 @@ class DatabaseQueue {
   // client requests, and finally stops taking the outcomes of attempts. Blocked jobs count only
   // towards the last limit.
   bool is_congested() const noexcept {
-    return backlog_bytes_ - blocked_bytes_ > kMaxBatchBytes || !accepts_outcomes();
+    return backlog_bytes_ - blocked_.bytes() > kMaxBatchBytes || !accepts_outcomes();
   }
-  bool accepts_requests() const noexcept { return backlog_bytes_ - blocked_bytes_ < (128 << 20); }
+  bool accepts_requests() const noexcept { return backlog_bytes_ - blocked_.bytes() < (128 << 20); }
   bool accepts_outcomes() const noexcept { return backlog_bytes_ < (256 << 20); }
   // Returns whether changes wait that should be committed before the daemon resigns.
   bool has_changes() const { return changes_.has_viable() || deletions_.is_ready(now_ms()); }
@@ -81,9 +82,9 @@ class DatabaseQueue {
     return deletions_.has_fresh() ? 0 : deletions_.limit();
   }
   // Returns the database's error while a job is blocked or a query keeps failing, and otherwise "".
-  std::string blockage() const;
+  std::string blockage() const { return blocked_.cause(now_ms()); }
   // Returns whether the data of several jobs has failed, and no data has been stored since.
-  bool stores_nothing() const noexcept { return blocked_bytes_ != 0 && unstored_jobs_ >= 3; }
+  bool stores_nothing() const noexcept { return blocked_.stores_nothing(); }
 
   // Returns the next batch, if one is ready. With `needs_commit`, a commit gets its turn even
   // without changes.
@@ -98,6 +99,18 @@ class DatabaseQueue {
  private:
   // The kinds of work take turns in this order.
   enum Work : std::uint8_t { kLookups, kChanges, kQueries, kDeletions, kWorkCount };
+  // The changes of one subject are committed in order. It is a job, or the pauses of a tenant.
+  struct Subject {
+    Id job = {};
+    std::optional<std::uint16_t> tenant = {};
+
+    bool operator==(const Subject&) const = default;
+  };
+  struct SubjectHash {
+    std::size_t operator()(const Subject& subject) const noexcept {
+      return IdHash()(subject.job) + subject.tenant.value_or(0);
+    }
+  };
   struct Write {
     RowChange change;
     OnCommit on_commit;
@@ -109,7 +122,7 @@ class DatabaseQueue {
     OnRow on_row;
     OnBlocked on_blocked;
   };
-  // Holds the uncommitted changes of a job. The job's id is in the queue for its first change.
+  // Holds the uncommitted changes of a subject, which is in the queue for its first change.
   struct Pending {
     std::list<Write> writes;
     std::vector<Find> lookups;  // These lookups wait for the changes.
@@ -128,37 +141,32 @@ class DatabaseQueue {
   // Starts or, with kNeverMs, ends the job's blockage, and queues its waiting lookups again.
   void set_blocked(Pending& job, std::int64_t since_ms);
   // Gives the job's first change a turn, or forgets the job if it has none.
-  void enqueue(const Id& id, const Pending& job);
+  void enqueue(const Subject& subject, const Pending& job);
   // Chooses the job's writes for the next batch, and returns their cost.
   static std::int64_t plan(Pending& job);
 
-  Batch begin_commit(BatchQueue<Id>& queue);
+  Batch begin_commit(BatchQueue<Subject>& queue);
   // Moves the changes of the batch back into their writes.
-  void return_changes(const std::vector<Id>& ids);
-  void end_commit(const std::vector<Id>& ids);
-  void fail_commit(BatchQueue<Id>& queue, std::int64_t took_ms, const Error& error);
+  void return_changes(const std::vector<Subject>& subjects);
+  void end_commit(const std::vector<Subject>& subjects);
+  void fail_commit(BatchQueue<Subject>& queue, std::int64_t took_ms, const Error& error);
   Batch begin_lookups();
   void end_lookups(std::int64_t took_ms);
   void fail_lookups(std::int64_t took_ms, const Error& error);
   Batch begin_query();
 
   const JobClock& clock_;
-  std::unordered_map<Id, Pending, IdHash> pending_;
+  std::unordered_map<Subject, Pending, SubjectHash> pending_;
   std::unordered_map<Id, Header, IdHash> marks_;
   BatchQueue<Find> lookups_;
-  BatchQueue<Id> changes_;
+  BatchQueue<Subject> changes_;
   BatchQueue<Query> queries_;
-  BatchQueue<Id> deletions_{true};
+  BatchQueue<Subject> deletions_{true};
   Work work_ = kDeletions;  // The latest batch was of this kind.
   std::int64_t commit_ms_ = 0;
   std::int64_t commit_took_ms_ = 0;
   std::int64_t backlog_bytes_ = 0;  // The uncommitted changes occupy this much memory.
-  std::int64_t blocked_bytes_ = 0;  // This part of the backlog belongs to blocked jobs.
-  std::int64_t unstored_jobs_ = 0;  // Their data has failed since any data was last stored.
-  // These lookups are not tried again before the time in the value.
-  std::map<std::pair<Id, std::optional<Kind>>, std::int64_t> unreadable_;
-  std::int64_t query_blocked_until_ms_ = 0;
-  std::string blockage_;
+  BlockedWork blocked_;
   std::function<void(const Discarded&)> on_discard_;
 
   // The database's thread uses these members while a batch is in progress.

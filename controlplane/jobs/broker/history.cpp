@@ -11,18 +11,21 @@ StoredError stored_error(const agentlib::Failure& failure) {
   return error;
 }
 
+void record_error(AttemptRecord& attempt, const agentlib::Failure& failure) {
+  constexpr std::size_t kMaxErrorBytes = 200;
+  if (attempt.has_error()) return;
+  *attempt.mutable_error() = stored_error(failure);
+  attempt.mutable_error()->set_text(agentlib::shortened(failure.text, kMaxErrorBytes));
+}
+
 Terms& record_attempt(Body& body, std::int64_t now_ms, const agentlib::Failure* failure) {
   constexpr int kMaxAttempts = 5;
-  constexpr std::size_t kMaxErrorBytes = 200;
   auto& history = *body.terms.mutable_history();
   if (history.size() >= kMaxAttempts) history.erase(history.begin());
   AttemptRecord& record = *history.Add();
   record.Swap(&body.attempt);
   record.set_ended_ms(now_ms);
-  if (failure != nullptr) {
-    *record.mutable_error() = stored_error(*failure);
-    record.mutable_error()->set_text(agentlib::shortened(failure->text, kMaxErrorBytes));
-  }
+  if (failure != nullptr) record_error(record, *failure);
   return body.terms;
 }
 

@@ -11,6 +11,9 @@ namespace sluice::jobs {
 
 StoredError stored_error(const agentlib::Failure& failure);
 
+// Sets the attempt's error, unless it already has one.
+void record_error(AttemptRecord& attempt, const agentlib::Failure& failure);
+
 // Moves the body's current attempt into its history, and returns the terms, which the caller must
 // store. `failure` is null after a success.
 Terms& record_attempt(Body& body, std::int64_t now_ms, const agentlib::Failure* failure);

@@ -54,18 +54,14 @@ void Ledger::fail(const LaneKey& lane, Header& job, const Failure& failure, cons
   update(lane, job, next, {.terms = terms, .error = &failure});
 }
 
-void Ledger::revert(const DatabaseQueue::Discarded& job) {
+void Ledger::revert(const DatabaseQueue::Discarded& job, const Failure& failure,
+                    const Terms* terms) {
   usage_.count(job.lane, job.latest, -1);
   if (!job.stored) return;
   Header header = *job.stored;
   ++header.attempts;
   usage_.count(job.lane, header, 1);
-  const std::string part = job.kind == Kind::kResult ? "result" : "checkpoint";
-  fail(job.lane, header,
-       {.reason = job.is_cancelled ? SLUICE_CANCELLED : SLUICE_SYSTEM,
-        .delivered = SLUICE_DELIVERED,
-        .text = job.is_cancelled ? "the job was cancelled"
-                                 : "the database could not store the job's " + part});
+  fail(job.lane, header, failure, terms);
 }
 
 void Ledger::mark_running(const LaneKey& lane, Header& job) {
@@ -84,11 +80,10 @@ void Ledger::erase(const LaneKey& lane, const Header& job, DatabaseQueue::OnComm
 
 void Ledger::store_pauses(std::uint16_t tenant, const StoredPauses& pauses,
                           DatabaseQueue::OnCommit on_commit) {
-  RowChange change{RowChange::kErase, {.header = {.seq = pauses_seq(tenant)}}};
+  RowChange change{RowChange::kStorePauses, {.lane = {.tenant = tenant}}};
   if (!pauses.destinations().empty()) {
-    change.action = RowChange::kUpdate;
-    change.row.parts = encrypt({.tenant = tenant}, Id(),
-                               {.kind = Kind::kPauses, .data = pauses.SerializeAsString()});
+    change.row.parts =
+        encrypt(change.row.lane, Id(), {.kind = Kind::kPauses, .data = pauses.SerializeAsString()});
   }
   database_queue_.write(std::move(change), std::move(on_commit));
 }

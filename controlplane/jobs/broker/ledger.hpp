@@ -51,7 +51,7 @@ class Ledger {
   void mark_running(const LaneKey& lane, Header& job);
   void erase(const LaneKey& lane, const Header& job, DatabaseQueue::OnCommit on_commit = {});
   // Undoes the changes that the database could not store, and ends their job.
-  void revert(const DatabaseQueue::Discarded& job);
+  void revert(const DatabaseQueue::Discarded& job, const Failure& failure, const Terms* terms);
   // Replaces the tenant's paused destinations.
   void store_pauses(std::uint16_t tenant, const StoredPauses& pauses,
                     DatabaseQueue::OnCommit on_commit);

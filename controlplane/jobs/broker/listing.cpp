@@ -35,8 +35,8 @@ void Listing::take_page(const Request& request, const Page& page) {
   for (const JobRow& row : page.rows) {
     if (!request.is_visible(row.lane)) continue;
     const Terms terms = ledger_.terms_of(row).value_or(Terms());
-    const Entry& entry =
-        reading.entries.emplace_back(Entry{status_.detailed(row, terms), terms.claims()});
+    const Entry& entry = reading.entries.emplace_back(
+        Entry{status_.detailed(row, terms, request.view), terms.claims()});
     if (!request.checks_passes || entry.claims.empty()) continue;
     if (reading.passes.try_emplace(entry.claims).second)
       questions_.emplace_back(row.lane.tenant, entry.claims);

@@ -15,6 +15,7 @@
 
 namespace sluice::jobs {
 
+// kRevoked includes a pass whose tenant key has been removed.
 enum class PassState : std::uint8_t { kValid, kExpired, kRevoked };
 
 class Listing {
@@ -22,6 +23,7 @@ class Listing {
   struct Request {
     Scan scan;
     bool checks_passes = false;
+    ConsoleView view;
     LineWriter head;  // The reply's first line starts with these fields.
     std::function<bool(const LaneKey&)> is_visible;
     std::function<void(const std::string&)> on_reply;
@@ -43,7 +45,7 @@ class Listing {
 
  private:
   struct Entry {
-    LineWriter line;
+    StatusLine line;
     std::string claims;
   };
   struct Reading {

@@ -43,7 +43,6 @@ Pauses::Pauses(Ledger& ledger, Scheduler& scheduler) : ledger_(ledger), schedule
     has_loaded_ = true;
     tell_scheduler();
   };
-  tell_scheduler();
   ledger_.database_queue().query({pause_rows, on_page});
 }
 
@@ -65,7 +64,7 @@ void Pauses::replace(std::uint16_t tenant, Destinations destinations,
 
 bool Pauses::is_paused(const LaneKey& lane) const {
   const auto found = tenants_.find(lane.tenant);
-  if (found == tenants_.end()) return !has_loaded_;
+  if (found == tenants_.end()) return false;
   return std::ranges::any_of(found->second, [&](const std::string& paused) {
     return pause_covers(paused, lane.destination);
   });

@@ -15,7 +15,7 @@ class Pauses {
   using Destinations = std::set<std::string>;
   static constexpr std::size_t kMaxPerTenant = 100;
 
-  // Starts loading the stored pauses. No attempt starts until they are known.
+  // Starts loading the stored pauses. The daemon must not serve until they are known.
   Pauses(Ledger& ledger, Scheduler& scheduler);
   Pauses(const Pauses&) = delete;
   Pauses& operator=(const Pauses&) = delete;

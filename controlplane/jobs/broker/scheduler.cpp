@@ -8,10 +8,8 @@ namespace sluice::jobs {
 
 Scheduler::Scheduler(Ledger& ledger, WorkerTransport& transport, std::uint64_t seed)
     : ledger_(ledger), transport_(transport), random_(seed) {
-  ledger.database_queue().observe_discards([this](const DatabaseQueue::Discarded& discarded) {
-    if (OpenJob* job = find(discarded.latest.id)) forget(*job);
-    ledger_.revert(discarded);
-  });
+  ledger.database_queue().observe_discards(
+      [this](const DatabaseQueue::Discarded& discarded) { fail_unstored(discarded); });
 }
 
 Scheduler::~Scheduler() {
@@ -108,6 +106,24 @@ void Scheduler::fail(OpenJob& job, Failure failure) {
   ledger_.fail(job.lane->key, job.header, failure,
                was_running ? &record_attempt(*job.body, now_ms(), &failure) : nullptr);
   forget(job);
+}
+
+void Scheduler::fail_unstored(const DatabaseQueue::Discarded& discarded) {
+  const std::string part = discarded.kind == Kind::kResult ? "result" : "checkpoint";
+  const Failure failure{.reason = discarded.is_cancelled ? SLUICE_CANCELLED : SLUICE_SYSTEM,
+                        .delivered = SLUICE_DELIVERED,
+                        .text = discarded.is_cancelled
+                                    ? "the job was cancelled"
+                                    : "the database could not store the job's " + part};
+  auto terms = ledger_.terms_of({discarded.latest, discarded.lane, {.terms = discarded.terms}});
+  if (terms && discarded.latest.state == State::kDone && !terms->history().empty())
+    record_error(*terms->mutable_history()->rbegin(), failure);
+  if (OpenJob* job = find(discarded.latest.id)) {
+    if (job->header.state == State::kRunning)
+      terms = record_attempt(*job->body, now_ms(), &failure);
+    forget(*job);
+  }
+  ledger_.revert(discarded, failure, terms ? &*terms : nullptr);
 }
 
 void Scheduler::erase(const JobRow& row, DatabaseQueue::OnCommit on_commit) {

@@ -47,8 +47,8 @@ class Scheduler {
   std::string obstacle_of(const OpenJob& job) const;
   // Explains why the lane's due jobs wait.
   std::string obstacle_of(const JobLane& lane) const;
-  // Returns whether the lane's due jobs have made no progress for five minutes. A lane is not
-  // stalled if it is paused, or if it only waits for its own long attempts.
+  // Returns whether the lane's due jobs have made no progress for five minutes, or for an hour
+  // if the lane is paused or only waits for its own long attempts.
   bool is_stalled(const JobLane& lane) const;
   // Runs up to 2,000 expired timers, and the periodic review. With `starts_attempts`, also offers
   // due jobs to workers. Timers and offers wait while the database queue is congested.
@@ -119,6 +119,8 @@ class Scheduler {
   void enqueue(JobLane& lane);
   // Removes the job from memory and cancels its attempt, without changing the database.
   void forget(OpenJob& job);
+  // Ends a job whose data the database could not store, and keeps its attempts in the history.
+  void fail_unstored(const DatabaseQueue::Discarded& discarded);
   // Applies denials, removes empty lanes, and queues the lanes with due jobs. It runs at least
   // every 500 ms.
   void review();

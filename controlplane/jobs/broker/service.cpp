@@ -11,8 +11,6 @@
 namespace sluice::jobs {
 namespace {
 
-constexpr std::size_t kExchangeBytes = 1024;
-
 bool is_operator(const LaneKey& caller) noexcept {
   return caller.service == kOperatorService;
 }
@@ -46,8 +44,9 @@ const char* denial_of(const agentlib::PeerIdentity* caller) {
 
 }  // namespace
 
-JobService::JobService(Ledger& ledger, Scheduler& scheduler)
-    : ledger_(ledger), scheduler_(scheduler) {
+JobService::JobService(Ledger& ledger, Scheduler& scheduler, const StatusWriter& status,
+                       Listing& listing, Pauses& pauses)
+    : ledger_(ledger), scheduler_(scheduler), status_(status), listing_(listing), pauses_(pauses) {
   ledger.observe_ends([this](const Id& id) {
     for (auto next = waiters_.lower_bound({id, 0}); next != waiters_.end() && next->first == id;)
       end_wait((next++)->second);
@@ -55,7 +54,6 @@ JobService::JobService(Ledger& ledger, Scheduler& scheduler)
 }
 
 void JobService::handle(agentlib::MessagePtr message, OnReply on_reply) {
-  constexpr std::size_t kMaxTenantBytes = 64 << 20;
   auto request = parse_request({static_cast<const char*>(message->data), message->size});
   if ((message->flags & SLUICE_PART) != 0)
     request = std::unexpected(Rejection{Code::kInvalid, "a job cannot be streamed in chunks"});
@@ -65,13 +63,40 @@ void JobService::handle(agentlib::MessagePtr message, OnReply on_reply) {
   LaneKey lane;
   if (message->caller)
     lane = {message->caller->claims().tenant, message->caller->claims().service, request->to};
-  if (held_bytes_[lane.tenant] > kMaxTenantBytes || !ledger_.database_queue().accepts_requests())
+  if (Exchange* exchange = admit({.message = std::move(message),
+                                  .request = std::move(*request),
+                                  .on_reply = std::move(on_reply),
+                                  .lane = std::move(lane)}))
+    begin(*exchange);
+}
+
+void JobService::view(std::uint16_t tenant, JobRequest request, VisibleTexts visible,
+                      OnReply on_reply) {
+  constexpr std::int64_t kMaxViewed = 20;  // The reply must fit into one packet of the link.
+  const bool is_list = request.operation == JobRequest::kList;
+  if (!is_list && request.operation != JobRequest::kStatus)
     return on_reply(
+        std::unexpected(Rejection{Code::kInvalid, "only 'status' and 'list' are read-only"}));
+  request.limit = std::min(request.limit, kMaxViewed);
+  LaneKey lane{tenant, std::string(kOperatorService), request.to};
+  if (const Exchange* exchange = admit({.request = std::move(request),
+                                        .on_reply = std::move(on_reply),
+                                        .lane = std::move(lane),
+                                        .view = visible}))
+    is_list ? list(*exchange) : look_up(*exchange, &JobService::show);
+}
+
+JobService::Exchange* JobService::admit(Exchange exchange) {
+  constexpr std::size_t kMaxTenantBytes = 64 << 20;
+  std::size_t& held_bytes = held_bytes_[exchange.lane.tenant];
+  if (held_bytes > kMaxTenantBytes || !ledger_.database_queue().accepts_requests()) {
+    exchange.on_reply(
         std::unexpected(Rejection{Code::kResend, "the database of jobs is overloaded"}));
-  held_bytes_[lane.tenant] += kExchangeBytes + message->size;
-  const std::uint64_t number = ++last_number_;
-  begin(exchanges_[number] = {number, std::move(message), std::move(*request), std::move(on_reply),
-                              std::move(lane)});
+    return nullptr;
+  }
+  held_bytes += exchange.bytes();
+  exchange.number = ++last_number_;
+  return &exchanges_.emplace(last_number_, std::move(exchange)).first->second;
 }
 
 void JobService::begin(Exchange& exchange) {
@@ -125,7 +150,7 @@ void JobService::reply(std::uint64_t number, const Reply& answer) {
   const auto entry = exchanges_.extract(number);
   if (entry.empty()) return;
   const Exchange& exchange = entry.mapped();
-  held_bytes_[exchange.lane.tenant] -= kExchangeBytes + exchange.message->size;
+  held_bytes_[exchange.lane.tenant] -= exchange.bytes();
   exchange.on_reply(answer);
 }
 
@@ -207,7 +232,7 @@ DatabaseQueue::OnCommit JobService::schedule_on_commit(const Exchange& exchange,
 }
 
 std::string JobService::confirmation_of(const JobRow& row, const Terms& terms) {
-  LineWriter line = status_.brief(row);
+  StatusLine line = status_.brief(row);
   if (const OpenJob* job = scheduler_.find(row.header.id);
       job != nullptr && job->ends_ms < terms.ends_ms()) {
     line.add("warning",
@@ -264,7 +289,7 @@ void JobService::show(Exchange& exchange, JobRow* row) {
   if (!authorize(exchange, row->lane)) return;
   if (exchange.request.operation == JobRequest::kResult && row->header.state == State::kDone) {
     if (const auto result = ledger_.result_of(*row)) {
-      LineWriter line = status_.brief(*row);
+      StatusLine line = status_.brief(*row);
       line.add("type", result->type()).add("from", result->from());
       if (!result->chunks().empty()) line.add("chunks", result->chunks());
       return reply(exchange.number, line.finish(result->data()));
@@ -277,7 +302,8 @@ void JobService::show(Exchange& exchange, JobRow* row) {
   if (exchange.request.operation != JobRequest::kStatus)
     return reply(exchange.number, status_.brief(*row).finish());
   const Terms terms = ledger_.terms_of(*row).value_or(Terms());
-  reply(exchange.number, status_.detailed(*row, terms).finish(status_.history(*row, terms)));
+  reply(exchange.number, status_.detailed(*row, terms, exchange.view)
+                             .finish(status_.history(*row, terms, exchange.view)));
 }
 
 void JobService::await_end(Exchange& exchange) {
@@ -310,7 +336,6 @@ void JobService::end_wait(std::uint64_t number) {
 }
 
 void JobService::advance() {
-  listing_.advance();
   while (next_ms() <= ledger_.clock().now_ms())
     end_wait(timeouts_.begin()->second);
 }
@@ -397,11 +422,13 @@ void JobService::list(const Exchange& exchange) {
                   "the database cannot list the jobs; 'sluice status' shows the cause");
   const JobRequest& request = exchange.request;
   const bool sees_all = is_operator(exchange.lane);
+  const auto caller = sees_all ? nullptr : exchange.message->caller;
   Listing::Request page{.scan = {request.after, request.limit, exchange.lane, request.state},
                         .checks_passes = request.checks_passes,
+                        .view = exchange.view,
                         .head = sees_all ? pauses_line(exchange.lane.tenant) : LineWriter(),
                         .is_visible =
-                            [sees_all, caller = exchange.message->caller](const LaneKey& job) {
+                            [sees_all, caller](const LaneKey& job) {
                               return sees_all || may_address(caller->claims(), job.destination);
                             },
                         .on_reply = [this, number = exchange.number](
@@ -421,7 +448,6 @@ LineWriter JobService::pauses_line(std::uint16_t tenant) const {
 void JobService::pause_or_resume(const Exchange& exchange) {
   if (!is_operator(exchange.lane))
     return reject(exchange, Code::kDenied, "only the operator can pause and resume jobs");
-  if (!pauses_.has_loaded()) return reject(exchange, Code::kResend, "the jobs daemon is starting");
   const std::uint16_t tenant = exchange.lane.tenant;
   Pauses::Destinations paused = pauses_.of(tenant);
   paused.erase(exchange.request.to);

@@ -22,13 +22,17 @@ using OnReply = std::function<void(const Reply&)>;
 
 class JobService {
  public:
-  JobService(Ledger& ledger, Scheduler& scheduler);
+  JobService(Ledger& ledger, Scheduler& scheduler, const StatusWriter& status, Listing& listing,
+             Pauses& pauses);
   ~JobService() { reject_all({Code::kResend, "this jobs daemon is no longer the active one"}); }
   JobService(const JobService&) = delete;
   JobService& operator=(const JobService&) = delete;
 
   // Calls `on_reply` exactly once, now or later.
   void handle(agentlib::MessagePtr message, OnReply on_reply);
+  // Answers the console's `status` or `list` for all jobs of a tenant, and rejects other
+  // operations.
+  void view(std::uint16_t tenant, JobRequest request, VisibleTexts visible, OnReply on_reply);
   // Ends the wait for a result, if its caller has cancelled the request with this id.
   void abandon(std::uint16_t tenant, std::uint64_t request);
   void reject_all(const Rejection& rejection);
@@ -38,23 +42,26 @@ class JobService {
   std::int64_t next_ms() const noexcept {
     return timeouts_.empty() ? kNeverMs : timeouts_.begin()->first;
   }
-  Listing& listing() noexcept { return listing_; }
-  Pauses& pauses() noexcept { return pauses_; }
 
  private:
   // An exchange is a request that has not been answered yet. Callbacks refer to an exchange by its
   // number, because reject_all() can end it at any time.
   struct Exchange {
     std::uint64_t number = 0;
-    agentlib::MessagePtr message;
+    agentlib::MessagePtr message;  // This is null for the console.
     JobRequest request;
     OnReply on_reply;
     LaneKey lane;  // The key holds the caller's tenant and service, and the request's destination.
     std::int64_t until_ms = 0;  // A wait for a result times out at this time.
+    ConsoleView view = {};
+
+    std::size_t bytes() const noexcept { return 1024 + (message ? message->size : 0); }
   };
   // A step continues an exchange with its job's row, which is null if the job does not exist.
   using Step = void (JobService::*)(Exchange&, JobRow*);
 
+  // Numbers and keeps the exchange. Under overload, it rejects the request and returns null.
+  Exchange* admit(Exchange exchange);
   // Checks the caller, and starts the requested operation.
   void begin(Exchange& exchange);
   // Answers and destroys the exchange, if it still exists.
@@ -62,8 +69,8 @@ class JobService {
   void reject(const Exchange& exchange, Code code, std::string text);
   // Reads the request's job, with the part `data` if one is given, and then calls `step`.
   void look_up(const Exchange& exchange, Step step, std::optional<Kind> data = {});
-  // Replies that the job does not exist.
   void reject_saves(const Id& id);
+  // Replies that the job does not exist.
   void reject_unknown(const Exchange& exchange);
   // Unless the caller has the rights to the job, this rejects the request and returns false.
   bool authorize(const Exchange& exchange, const LaneKey& job);
@@ -99,9 +106,9 @@ class JobService {
 
   Ledger& ledger_;
   Scheduler& scheduler_;
-  StatusWriter status_{ledger_, scheduler_};
-  Listing listing_{ledger_, status_};
-  Pauses pauses_{ledger_, scheduler_};
+  const StatusWriter& status_;
+  Listing& listing_;
+  Pauses& pauses_;
   std::unordered_map<std::uint64_t, Exchange> exchanges_;
   std::uint64_t last_number_ = 0;
   // The exchanges of each tenant occupy this much memory.

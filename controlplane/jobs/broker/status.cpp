@@ -4,27 +4,19 @@
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::jobs {
-namespace {
-
-void add_error(LineWriter& line, const StoredError& error) {
-  line.add("error", error.text()).add("reason", error.reason());
-  line.add("code", error.code()).add("delivered", error.delivered());
-}
-
-}  // namespace
 
 const OpenJob* StatusWriter::open_job(const JobRow& row) const {
   return row.header.is_open() ? scheduler_.find(row.header.id) : nullptr;
 }
 
-void StatusWriter::add_time(LineWriter& line, std::string_view name, std::int64_t ms) const {
+void StatusWriter::add_time(StatusLine& line, std::string_view name, std::int64_t ms) const {
   if (ms != 0) line.add_seconds(name, ledger_.clock().to_unix_ms(ms));
 }
 
-LineWriter StatusWriter::brief(const JobRow& row) const {
+StatusLine StatusWriter::brief(const JobRow& row, ConsoleView view) const {
   const OpenJob* open = open_job(row);
   const Header& job = open != nullptr ? open->header : row.header;
-  LineWriter line;
+  StatusLine line(view);
   line.add("id", to_string(job.id)).add("state", kStateNames[std::to_underlying(job.state)]);
   line.add("to", row.lane.destination).add("service", row.lane.service);
   line.add("attempt", job.attempts + (job.state == State::kRunning ? 1U : 0U));
@@ -32,18 +24,18 @@ LineWriter StatusWriter::brief(const JobRow& row) const {
   if (open != nullptr) add_time(line, "ends", open->ends_ms);
   if (job.state == State::kDone) return line;
   if (const auto error = ledger_.error_of(row)) {
-    add_error(line, *error);
+    line.add_error(*error);
   } else if (!job.is_open()) {
-    add_error(line, stored_error(damage_failure()));
+    line.add_error(stored_error(damage_failure()));
   }
   return line;
 }
 
-LineWriter StatusWriter::detailed(const JobRow& row, const Terms& terms) const {
-  LineWriter line = brief(row);
+StatusLine StatusWriter::detailed(const JobRow& row, const Terms& terms, ConsoleView view) const {
+  StatusLine line = brief(row, view);
   if (keeps_due_time(row.header, terms)) add_time(line, "due", row.header.due_ms);
   if (!terms.key().empty()) {
-    line.add("key", terms.key()).add("size", terms.payload_bytes());
+    line.add_key(terms.key()).add("size", terms.payload_bytes());
   } else if (row.header.state != State::kDone) {
     line.add("size", row.header.data_bytes);
   }
@@ -55,21 +47,21 @@ LineWriter StatusWriter::detailed(const JobRow& row, const Terms& terms) const {
   return line;
 }
 
-std::string StatusWriter::attempt_line(const AttemptRecord& attempt) const {
-  LineWriter line;
+std::string StatusWriter::attempt_line(const AttemptRecord& attempt, ConsoleView view) const {
+  StatusLine line(view);
   line.add("attempt", attempt.number()).add("worker", attempt.worker());
   add_time(line, "started", attempt.started_ms());
   add_time(line, "ended", attempt.ended_ms());
-  if (attempt.has_error()) add_error(line, attempt.error());
+  if (attempt.has_error()) line.add_error(attempt.error());
   return line.finish();
 }
 
-std::string StatusWriter::history(const JobRow& row, const Terms& terms) const {
+std::string StatusWriter::history(const JobRow& row, const Terms& terms, ConsoleView view) const {
   std::string lines;
   for (const AttemptRecord& attempt : terms.history())
-    lines += attempt_line(attempt);
+    lines += attempt_line(attempt, view);
   if (const OpenJob* job = open_job(row); job != nullptr && job->header.state == State::kRunning)
-    lines += attempt_line(job->body->attempt);
+    lines += attempt_line(job->body->attempt, view);
   return lines;
 }
 

@@ -4,6 +4,7 @@
 
 #include <string>
 #include "controlplane/jobs/broker/scheduler.hpp"
+#include "controlplane/jobs/broker/status_line.hpp"
 
 namespace sluice::jobs {
 
@@ -12,17 +13,17 @@ class StatusWriter {
   StatusWriter(Ledger& ledger, Scheduler& scheduler) : ledger_(ledger), scheduler_(scheduler) {}
 
   // Returns the fields that every reply about a job has.
-  LineWriter brief(const JobRow& row) const;
+  StatusLine brief(const JobRow& row, ConsoleView view = {}) const;
   // Adds the facts of the submission, and why the job waits.
-  LineWriter detailed(const JobRow& row, const Terms& terms) const;
+  StatusLine detailed(const JobRow& row, const Terms& terms, ConsoleView view) const;
   // Returns one line for each of the last attempts, including a running one.
-  std::string history(const JobRow& row, const Terms& terms) const;
+  std::string history(const JobRow& row, const Terms& terms, ConsoleView view) const;
 
  private:
   const OpenJob* open_job(const JobRow& row) const;
-  std::string attempt_line(const AttemptRecord& attempt) const;
+  std::string attempt_line(const AttemptRecord& attempt, ConsoleView view) const;
   // Adds a time of the job clock, unless it is 0.
-  void add_time(LineWriter& line, std::string_view name, std::int64_t ms) const;
+  void add_time(StatusLine& line, std::string_view name, std::int64_t ms) const;
 
   Ledger& ledger_;
   Scheduler& scheduler_;

@@ -73,7 +73,7 @@ std::string StorageUsage::limit_above(std::int64_t percent, const LaneKey& lane,
   return {};
 }
 
-std::string StorageUsage::nearly_full(std::int64_t percent) const {
+std::string StorageUsage::any_limit_above(std::int64_t percent) const {
   for (const auto& [key, counts] : services_)
     if (std::string text = limit_above(percent, {key.first, key.second, {}}, 0); !text.empty())
       return text;

@@ -49,8 +49,10 @@ class StorageUsage {
   std::string exceeded(const LaneKey& lane, std::int64_t bytes) const {
     return limit_above(100, lane, bytes);
   }
-  // Describes a limit of which more than this percentage is used, or returns "".
-  std::string nearly_full(std::int64_t percent = 80) const;
+  // Describes a limit that the stored jobs already exceed, or returns "".
+  std::string any_exceeded() const { return any_limit_above(100); }
+  // Describes a limit of which more than 80 % is used, or returns "".
+  std::string nearly_full() const { return any_limit_above(80); }
 
   const std::map<std::uint16_t, Counts>& tenants() const noexcept { return tenants_; }
   // Only open and failed jobs are counted by lane.
@@ -59,6 +61,7 @@ class StorageUsage {
  private:
   // Works like exceeded(), with each limit reduced to this percentage.
   std::string limit_above(std::int64_t percent, const LaneKey& lane, std::int64_t bytes) const;
+  std::string any_limit_above(std::int64_t percent) const;
 
   const StorageLimits& limits_;
   Counts total_;

@@ -39,7 +39,7 @@ void add_backlog(const Broker::Leadership& leadership, link::Report& report) {
   constexpr int kMaxDestinations = 200;
   constexpr std::size_t kMaxDestinationBytes = 400;
   const StorageUsage& usage = leadership.ledger.usage();
-  const std::string exceeded = usage.nearly_full(100);
+  const std::string exceeded = usage.any_exceeded();
   report.set_is_full(!exceeded.empty());
   report.set_nearly_full(exceeded.empty() ? usage.nearly_full() : exceeded);
   std::map<std::uint16_t, link::Backlog*> tenants;

@@ -13,7 +13,7 @@
 #include <utility>
 #include "config/process/errands.hpp"
 #include "config/process/log.hpp"
-#include "controlplane/jobs/broker/view.hpp"
+#include "controlplane/jobs/broker/broker.hpp"
 #include "controlplane/jobs/daemon/backlog.hpp"
 #include "controlplane/jobs/daemon/directory.hpp"
 #include "controlplane/jobs/daemon/dispatcher.hpp"
@@ -29,7 +29,7 @@ config::Jobs settings_of(const link::Settings& given) {
 
 void take_verdict(Broker::Leadership& leadership, const link::PassReply& reply) {
   const std::string& claims = reply.request().claims();
-  Listing& listing = leadership.service.listing();
+  Listing& listing = leadership.listing;
   if (!reply.pass().empty()) listing.take_answer(claims, PassState::kValid);
   if (reply.denial().empty()) return;
   leadership.scheduler.deny(claims, reply.denial());
@@ -147,7 +147,7 @@ void Daemon::turn() {
   follow_cluster();
   if (auto task = broker_.advance()) start_task(std::move(*task));
   if (Broker::Leadership* leadership = broker_.active()) {
-    for (const auto& [tenant, claims] : leadership->service.listing().take_questions())
+    for (const auto& [tenant, claims] : leadership->listing.take_questions())
       control_.request_pass(tenant, claims);
   }
   if (!broker_.is_leader()) dispatcher_.end_all_agents();
@@ -299,8 +299,8 @@ void Daemon::view(const link::ViewRequest& request) {
     message.mutable_view()->set_text(reply ? *reply : reply.error().text);
     control.send(message);
   };
-  view_jobs(broker_, static_cast<std::uint16_t>(request.tenant()), request.request(),
-            {.keys = request.shows_keys(), .errors = request.shows_errors()}, answer);
+  broker_.view(static_cast<std::uint16_t>(request.tenant()), request.request(),
+               {.keys = request.shows_keys(), .errors = request.shows_errors()}, answer);
 }
 
 void Daemon::delete_tenant(std::uint16_t tenant) {
@@ -314,12 +314,7 @@ void Daemon::delete_tenant(std::uint16_t tenant) {
   if (const auto& error = broker_.error()) return answer(0, error->message());
   if (broker_.active() == nullptr)
     return answer(0, "the jobs daemon of this router is not the active one");
-  // The pauses go last, so that none of their jobs starts.
-  Pauses& pauses = broker_.active()->service.pauses();
-  const auto on_done = [&pauses, tenant, answer](std::uint64_t count) {
-    pauses.replace(tenant, {}, [answer, count] { answer(count); });
-  };
-  broker_.active()->sweeper.delete_tenant(tenant, on_done, [answer](std::uint64_t count) {
+  broker_.active()->delete_tenant(tenant, answer, [answer](std::uint64_t count) {
     answer(count, "the database could not delete all jobs; 'sluice status' shows the cause");
   });
 }

@@ -91,8 +91,7 @@ void Dispatcher::Progress::on_progress(const agentlib::CallProgress& progress) {
   if (progress.stage == Stage::kAccepted || progress.is_busy) submitter_.pending.insert(token_);
 }
 
-bool Dispatcher::Progress::admits(const Id& replica) {
-  replica_ = replica;
+bool Dispatcher::Progress::admits(const Id& replica) const {
   if (dispatcher_.avoided_.empty()) return true;
   const auto avoided = dispatcher_.avoided_.find({IdHash()(replica), lane_});
   return avoided == dispatcher_.avoided_.end() || dispatcher_.port_.now_ns() >= avoided->second;

@@ -57,7 +57,8 @@ class Dispatcher final : public WorkerTransport {
              std::uint64_t token)
         : dispatcher_(dispatcher), submitter_(submitter), lane_(lane), token_(token) {}
     void on_progress(const agentlib::CallProgress& progress) override;
-    bool admits(const Id& replica) override;
+    bool admits(const Id& replica) const override;
+    void on_answer(const Id& replica) override { replica_ = replica; }
     void on_chunk(std::size_t bytes) override;
     // Returns the value of StoredResult::chunks, which is empty if there are too many.
     std::string chunks() const { return chunks_.size() <= kMaxChunksBytes ? chunks_ : ""; }

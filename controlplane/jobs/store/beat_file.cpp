@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <sstream>
 #include <tuple>
-#include <utility>
 
 namespace sluice::jobs {
 
@@ -17,10 +16,13 @@ BeatFile::BeatFile(const std::string& path)
     std::istringstream(text) >> database_ >> beat_;
 }
 
-std::int64_t BeatFile::compare(const std::string& database, std::int64_t beat) {
-  const std::int64_t known = std::exchange(database_, database) == database ? beat_ : beat;
+std::int64_t BeatFile::missing(const std::string& database, std::int64_t beat) const {
+  return database == database_ ? std::max(beat_, beat) - beat : 0;
+}
+
+void BeatFile::store(const std::string& database, std::int64_t beat) {
+  database_ = database;
   store(beat);
-  return std::max(known, beat) - beat;
 }
 
 void BeatFile::store(std::int64_t beat) {

@@ -14,8 +14,9 @@ class BeatFile {
   // With an empty path, the beat is kept only in memory.
   explicit BeatFile(const std::string& path);
 
-  // Stores a beat that was read from this database, and returns how far the beat has gone back.
-  std::int64_t compare(const std::string& database, std::int64_t beat);
+  // Returns how far a beat that was read from this database is behind the stored one.
+  std::int64_t missing(const std::string& database, std::int64_t beat) const;
+  void store(const std::string& database, std::int64_t beat);
   // Stores a newer beat of the same database.
   void store(std::int64_t beat);
 

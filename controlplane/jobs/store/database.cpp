@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <unistd.h>
+#include <algorithm>
 #include <utility>
 #include "config/os/private_file.hpp"
 #include "config/os/read_file.hpp"
@@ -82,9 +83,8 @@ Result<Database::Head> Database::read_head() {
                 "created the database, or from a backup");
   }
   if (auto ok = check_id(cells[2].bytes); !ok) return std::unexpected(ok.error());
-  if (const std::int64_t missing = beat_file_.compare(cells[2].bytes, cells[4].number);
-      cells[8].number == 0)
-    lost_ += missing;
+  if (cells[8].number == 0) lost_ += beat_file_.missing(cells[2].bytes, cells[4].number);
+  beat_file_.store(cells[2].bytes, cells[4].number);
   return Head{cells[2].bytes,
               cells[3].number,
               cells[4].number,
@@ -105,12 +105,16 @@ Result<Database::Head> Database::acquire(std::int64_t steady_ms, bool may_lead) 
   if (!may_lead || !is_vacant) return head;
   sql_->abort_stale_writers();
   term_ = head->term + 1;
+  // After a restore, the beat must pass every beat that another daemon remembers, even from an
+  // earlier restore of the same backup. The time in microseconds rises faster than any beat.
+  const auto now_us = static_cast<std::int64_t>(realtime_ns() / 1000);
+  const std::int64_t step = head->is_restored ? std::max(now_us, beat_ + 1) - beat_ : 1;
   const Sql::Statement fence{
       kFence,
-      {head->term, beat_, term_, options_.daemon, head->clock.now_ms, head->clock.skew_ms, 1}};
+      {head->term, beat_, term_, options_.daemon, head->clock.now_ms, head->clock.skew_ms, step}};
   if (const auto tables = sql_->run({&fence, 1}, Sql::kWrite); !tables)
     return disconnect(tables.error());
-  ++beat_;
+  beat_ += step;
   unchanged_since_ms_.reset();
   recoveries_ = 0;
   head->is_acquired = true;

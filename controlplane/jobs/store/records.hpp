@@ -64,16 +64,14 @@ struct JobRow {
 
 struct RowChange {
   // kEndRestore ignores the row, and clears the flag that marks the database as restored.
-  enum Action : std::uint8_t { kInsert, kUpdate, kErase, kEndRestore };
+  // kStorePauses replaces the pauses of the row's tenant with the row's data, which may be empty.
+  enum Action : std::uint8_t { kInsert, kUpdate, kErase, kEndRestore, kStorePauses };
   Action action = kUpdate;
   JobRow row;  // An update that stores a result also deletes the payload and the checkpoint.
-};
 
-// A tenant's paused destinations are stored like the data of a job with this sequence number. No
-// job has a negative one, so release 0.5.0 can use the same tables.
-constexpr std::int64_t pauses_seq(std::uint16_t tenant) noexcept {
-  return -std::int64_t{tenant};
-}
+  // Returns whether the change stores the payload, a checkpoint or the result of a job.
+  bool stores_data() const noexcept { return action != kStorePauses && !row.parts.data.empty(); }
+};
 
 struct RowLookup {
   Id id;

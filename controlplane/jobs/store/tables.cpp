@@ -87,15 +87,33 @@ Status read_data(Sql& sql, std::span<JobRow* const> rows) {
 enum Group : std::uint8_t { kDeleteData, kDeleteJob, kUpdate, kInsert, kWriteData, kGroupCount };
 using Groups = std::array<std::vector<Sql::Statement>, kGroupCount>;
 
+void delete_data(std::int64_t seq, Groups& groups) {
+  groups[kDeleteData].push_back({"DELETE FROM sluice_data WHERE seq = $1",
+                                 {seq},
+                                 "DELETE FROM sluice_data WHERE seq = ANY ($1)"});
+}
+
+void write_data(std::int64_t seq, const Parts& parts, Groups& groups) {
+  groups[kWriteData].push_back(
+      {"INSERT INTO sluice_data VALUES ($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE SET bytes = "
+       "excluded.bytes",
+       {seq, std::to_underlying(parts.kind), parts.data},
+       "INSERT INTO sluice_data SELECT * FROM unnest($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE "
+       "SET bytes = excluded.bytes"});
+}
+
 // In a join, "= ANY" keeps PostgreSQL from reading a table that its statistics show as small.
 void add_change(const RowChange& change, Groups& groups) {
   const auto& [job, lane, parts] = change.row;
   if (change.action == RowChange::kEndRestore)
     return groups[kUpdate].push_back({"UPDATE sluice_head SET restored = 0"});
+  if (change.action == RowChange::kStorePauses) {
+    // No job has a negative sequence number, so release 0.5.0 can use the same tables.
+    const std::int64_t seq = -std::int64_t{lane.tenant};
+    return parts.data.empty() ? delete_data(seq, groups) : write_data(seq, parts, groups);
+  }
   if (change.action == RowChange::kErase || parts.kind == Kind::kResult)
-    groups[kDeleteData].push_back({"DELETE FROM sluice_data WHERE seq = $1",
-                                   {job.seq},
-                                   "DELETE FROM sluice_data WHERE seq = ANY ($1)"});
+    delete_data(job.seq, groups);
   if (change.action == RowChange::kErase)
     return groups[kDeleteJob].push_back({"DELETE FROM sluice_jobs WHERE seq = $1",
                                          {job.seq},
@@ -124,13 +142,7 @@ void add_change(const RowChange& change, Groups& groups) {
          "COALESCE(v10, error) FROM unnest($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) AS v (v1, v2, "
          "v3, v4, v5, v6, v7, v8, v9, v10) WHERE seq = v1 AND seq = ANY ($1)"});
   }
-  if (parts.data.empty()) return;
-  groups[kWriteData].push_back(
-      {"INSERT INTO sluice_data VALUES ($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE SET bytes = "
-       "excluded.bytes",
-       {job.seq, std::to_underlying(parts.kind), parts.data},
-       "INSERT INTO sluice_data SELECT * FROM unnest($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE "
-       "SET bytes = excluded.bytes"});
+  if (!parts.data.empty()) write_data(job.seq, parts, groups);
 }
 
 }  // namespace

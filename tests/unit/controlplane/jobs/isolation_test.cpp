@@ -51,6 +51,8 @@ TEST_F(JobsWithSizeLimit, AResultThatCannotBeStoredFailsOnlyItsJob) {
   EXPECT_TRUE(daemon_->broker.blockage().contains(large));
   pass(100);
   EXPECT_EQ(field(large, "error"), "the database could not store the job's result");
+  const std::string history = percent_decoded(ask("status", large).bytes);
+  EXPECT_TRUE(history.contains("worker=acme") && history.contains("could not store")) << history;
   EXPECT_EQ(daemon_->broker.blockage(), "");
   ask("retry", large);
   finish(large);
@@ -68,6 +70,7 @@ TEST_F(JobsWithSizeLimit, OnlyItsOwnerCanCancelABlockedJob) {
   for (const std::string& id : {ended, saving}) {
     EXPECT_EQ(ask("cancel", id, pass_of("acme/prod/shop")).code, 404);
     EXPECT_EQ(ask("cancel", id).fields["state"], "cancelled");
+    EXPECT_TRUE(ask("status", id).bytes.contains("cancelled"));
     EXPECT_EQ(ask("delete", id).code, 200);
   }
   EXPECT_EQ(resent->code, 409);
@@ -102,6 +105,14 @@ TEST_F(JobsWithSizeLimit, ResultsWaitWhileNothingCanBeStored) {
   EXPECT_FALSE(daemon_->broker.blocks_all());
   for (const std::string& id : ids)
     EXPECT_EQ(field(id), "done");
+}
+
+TEST_F(JobsWithSizeLimit, PausesThatCannotBeStoredBlockOnlyTheirTenant) {
+  daemon_->broker.active()->pauses.replace(1, {large_});
+  pass(10);
+  EXPECT_EQ(daemon_->broker.blockage(), "the pauses of tenant 1: too large");
+  EXPECT_EQ(daemon_->ask("op=pause&to=@work", as_operator(2)).code, 200);
+  EXPECT_EQ(daemon_->ask("op=resume&to=@work", as_operator(2)).code, 200);
 }
 
 TEST_F(JobsWithSizeLimit, AFailingListIsDropped) {
@@ -140,6 +151,53 @@ TEST_F(Jobs, AReplicaIsAvoidedForDenialsButNotForInvalidJobs) {
   EXPECT_LE(daemon_->avoided_until_ms[2], world_.steady_ms);
 }
 
+// Replica 1 works, and replica 2 is avoided for its denials.
+class JobsWithDenyingReplica : public Jobs {
+ protected:
+  JobsWithDenyingReplica() {
+    const std::string id = submit();
+    daemon_->offers.at(token_of(id)).replica = 1;
+    finish(id);
+    for (int i = 0; i < 3; ++i)
+      state_after_denial(2);
+    EXPECT_EQ(state_after_denial(2), "waiting");
+  }
+  std::string state_after_denial(Replica replica,
+                                 const Failure& denial = {SLUICE_DENIED, SLUICE_NOT_DELIVERED}) {
+    const std::string id = submit();
+    daemon_->offers.at(token_of(id)).replica = replica;
+    daemon_->scheduler().finished(token_of(id), std::unexpected(denial));
+    std::string state = field(id);
+    ask("cancel", id);
+    return state;
+  }
+};
+
+TEST_F(JobsWithDenyingReplica, ADenialIsFinalWithAffinity) {
+  daemon_->is_sticky = true;
+  EXPECT_EQ(state_after_denial(2), "failed");
+}
+
+TEST_F(JobsWithDenyingReplica, ARoutersDenialIsFinal) {
+  EXPECT_EQ(state_after_denial(2, {.reason = SLUICE_DENIED,
+                                   .delivered = SLUICE_NOT_DELIVERED,
+                                   .notice = NoticeReason::kRefused}),
+            "failed");
+}
+
+TEST_F(JobsWithDenyingReplica, ADenialIsFinalIfAllReplicasDeny) {
+  for (int i = 0; i < 4; ++i)
+    EXPECT_EQ(state_after_denial(1), "failed");
+  EXPECT_EQ(state_after_denial(2), "failed");
+}
+
+TEST_F(JobsWithDenyingReplica, ADenialIsFinalAfterTheOtherReplicaHasLeft) {
+  run(30'000);
+  EXPECT_EQ(state_after_denial(2), "waiting");
+  run(30'000);
+  EXPECT_EQ(state_after_denial(2), "failed");
+}
+
 TEST_F(Jobs, AHangingHandlerAndAForgottenPauseAreReportedAfterAnHour) {
   const auto is_stalled = [this] {
     return daemon_->scheduler().is_stalled(daemon_->scheduler().lanes().begin()->second);
@@ -153,7 +211,7 @@ TEST_F(Jobs, AHangingHandlerAndAForgottenPauseAreReportedAfterAnHour) {
   EXPECT_FALSE(is_stalled());
   run(700'000);
   EXPECT_TRUE(is_stalled());
-  daemon_->broker.active()->service.pauses().replace(1, {"@work"});
+  daemon_->broker.active()->pauses.replace(1, {"@work"});
   run(1000);
   EXPECT_TRUE(is_stalled());
   daemon_->scheduler().interrupt(true);
@@ -161,7 +219,7 @@ TEST_F(Jobs, AHangingHandlerAndAForgottenPauseAreReportedAfterAnHour) {
 }
 
 TEST_F(Jobs, DamagedPausesAreReported) {
-  daemon_->broker.active()->service.pauses().replace(1, {"@work"});
+  daemon_->broker.active()->pauses.replace(1, {"@work"});
   run();
   sql("UPDATE sluice_data SET bytes = NULL");
   restart();
@@ -200,6 +258,26 @@ TEST_F(Jobs, LostTransactionsAreReportedUnlessTheyWereRestored) {
   sql("UPDATE sluice_head SET beat = beat - 1, restored = 1");
   restart();
   EXPECT_EQ(daemon_->broker.lost_transactions(), 0);
+}
+
+TEST_F(Jobs, AStandbyThatStartsAfterARestoreReportsNoLoss) {
+  const auto lost_at_standby = [this] {
+    World world = world_;
+    world.database.beat_file = folder_ + "/standby.beat";
+    Daemon standby(world, "b");
+    standby.run();
+    return standby.broker.lost_transactions();
+  };
+  for (int restores = 0; restores < 2; ++restores) {
+    for (int i = 0; i < 5; ++i)
+      finish(submit());
+    EXPECT_EQ(lost_at_standby(), 0);
+    sql("UPDATE sluice_head SET beat = 1, restored = 1");
+    restart();
+    EXPECT_EQ(lost_at_standby(), 0);
+  }
+  sql("UPDATE sluice_head SET beat = beat - 1");
+  EXPECT_EQ(lost_at_standby(), 1);
 }
 
 TEST_F(Jobs, SuspectsRunTogetherAgainButOnlyTheCulpritFails) {

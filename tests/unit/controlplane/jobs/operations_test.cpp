@@ -1,16 +1,8 @@
 // What operators and submitters see of jobs, and how they control them.
-#include "config/jobs.hpp"
-#include "controlplane/jobs/broker/view.hpp"
 #include "tests/unit/controlplane/jobs/fixture.hpp"
 
 namespace sluice::jobs::simulated::operations {
 namespace {
-
-agent::PassClaims as_operator(std::uint16_t tenant = 1) {
-  agent::PassClaims pass = pass_of(std::string(kOperatorService), tenant);
-  pass.offer.emplace_back(config::kInternalPassMark);
-  return pass;
-}
 
 std::vector<Fields> lines_of(std::string_view text) {
   std::vector<Fields> lines;
@@ -65,8 +57,8 @@ TEST_F(Jobs, TheConsolesViewChangesNothingAndCanHideTexts) {
   const auto view = [&](const std::string& request, VisibleTexts visible,
                         std::uint16_t tenant = 1) {
     std::string text;
-    view_jobs(daemon_->broker, tenant, request, visible,
-              [&](const Reply& reply) { text = reply.value_or("rejected"); });
+    daemon_->broker.view(tenant, request, visible,
+                         [&](const Reply& reply) { text = reply.value_or("rejected"); });
     run();
     return text;
   };
@@ -80,6 +72,10 @@ TEST_F(Jobs, TheConsolesViewChangesNothingAndCanHideTexts) {
       EXPECT_EQ(text.contains("why"), !keys);
     }
   }
+  const std::string status = view("op=status&id=" + id, {.keys = true, .errors = true});
+  EXPECT_EQ(lines_of(status).at(0), ask("status", id).fields);
+  EXPECT_TRUE(status.ends_with(ask("status", id).bytes));
+  EXPECT_EQ(StatusLine(VisibleTexts()).add("unlisted", "x").add("id", "a").finish(), "id=a\n");
   for (const char* op : {"result", "payload", "cancel", "retry", "delete", "load"})
     EXPECT_EQ(view(("id=" + id + "&op=").append(op), {}), "rejected");
   EXPECT_EQ(view("op=pause&to=@work", {}), "rejected");
@@ -144,6 +140,7 @@ TEST_F(Jobs, AnErrorAtTheWorkersDeadlineIsATimeout) {
   run(4975);
   refuse(id);
   EXPECT_EQ(field(id, "reason"), std::to_string(SLUICE_TIMEOUT));
+  EXPECT_EQ(lines_of(ask("status", id).bytes).at(0)["error"], "why & how");
 }
 
 TEST_F(Jobs, APauseCoversItsCapabilityInOneTenantAcrossRestarts) {
@@ -176,6 +173,24 @@ TEST_F(Jobs, APauseCoversItsCapabilityInOneTenantAcrossRestarts) {
   EXPECT_EQ(offered(held), 3);
 }
 
+TEST_F(Jobs, DeletingATenantRemovesItsPausesWithoutStartingAJob) {
+  daemon_->ask("op=pause&to=@work", as_operator());
+  daemon_->ask("op=pause&to=@work", as_operator(2));
+  submit();
+  std::uint64_t deleted = 0;
+  daemon_->broker.active()->delete_tenant(
+      1, [&](std::uint64_t jobs) { deleted = jobs; }, [](std::uint64_t) { ADD_FAILURE(); });
+  while (const auto task = daemon_->advance()) {
+    EXPECT_TRUE(daemon_->offers.empty());
+    task->work();
+    task->finish();
+  }
+  EXPECT_EQ(deleted, 1U);
+  restart();
+  EXPECT_TRUE(daemon_->broker.active()->pauses.of(1).empty());
+  EXPECT_EQ(daemon_->broker.active()->pauses.of(2).size(), 1U);
+}
+
 TEST_F(Jobs, TheKeyOfAJobThatWillNotRunCausesAWarning) {
   const std::string request = submission();
   const std::string id = daemon_->ask(request).fields["id"];
@@ -190,7 +205,7 @@ TEST_F(Jobs, AListAsksAboutThePassesOfJobsThatEndedEarlier) {
   agent::PassClaims pass = pass_of();
   for (pass.id = 1; pass.id <= 33; ++pass.id)
     ask("cancel", daemon_->ask(submission(), pass).fields["id"]);
-  Listing& listing = daemon_->broker.active()->service.listing();
+  Listing& listing = daemon_->broker.active()->listing;
   const auto first = daemon_->send("op=list&check_passes=1");
   run();
   PassState state = PassState::kRevoked;

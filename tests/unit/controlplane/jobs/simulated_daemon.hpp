@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "config/jobs.hpp"
 #include "controlplane/jobs/broker/broker.hpp"
 #include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
@@ -25,6 +26,12 @@ inline agent::PassClaims pass_of(std::string service = "acme/prod/web", std::uin
           .id = 7,
           .issued_s = kStartS,
           .expires_s = kStartS + 90 * 86'400};
+}
+
+inline agent::PassClaims as_operator(std::uint16_t tenant = 1) {
+  agent::PassClaims pass = pass_of(std::string(kOperatorService), tenant);
+  pass.offer.emplace_back(config::kInternalPassMark);
+  return pass;
 }
 
 struct World {

@@ -69,7 +69,9 @@ class CallObserver {
   virtual void on_progress(const CallProgress& progress) = 0;
   // Is asked before a replica of a capability gets or rejects the call. If it returns false, the
   // replica counts as busy.
-  virtual bool admits(const Id& /*replica*/) { return true; }
+  virtual bool admits(const Id& /*replica*/) const { return true; }
+  // Is called when a replica of a capability accepts the call's offer, or rejects it for good.
+  virtual void on_answer(const Id& /*replica*/) {}
   // Is called for each chunk of a streamed reply that the engine joins into one message.
   virtual void on_chunk(std::size_t /*bytes*/) {}
 

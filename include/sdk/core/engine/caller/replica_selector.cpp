@@ -7,6 +7,14 @@
 #include "sdk/core/engine/common/tool_call.hpp"
 
 namespace sluice::agentlib {
+namespace {
+
+void report_answer(const Call& call, const Peer& replica) {
+  if (call.options.observer != nullptr && call.is<ReplicaSelection>())
+    call.options.observer->on_answer(replica.id());
+}
+
+}  // namespace
 
 void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   Callee& callee = callee_of(peer);
@@ -35,6 +43,7 @@ void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t 
     selection->unanswered = 0;
     return;
   }
+  report_answer(*call, peer);
   if (pass_over(*call, peer, now_ns)) return;
   const Offer& offer = *call->offer();
   if (is_invitation) {
@@ -64,6 +73,7 @@ bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t
   const bool is_busy = frame.extra.get() == std::to_underlying(RefuseReason::kBusy);
   auto* fan_out = call->as<FanOut>();
   if (fan_out == nullptr) {
+    if (!is_busy) report_answer(*call, peer);
     if (!is_busy && pass_over(*call, peer, now_ns)) return true;
     is_busy ? take_busy(*call, peer, frame, now_ns)
             : calls_.fail(*call, errors_.refusal_of(*call, frame), now_ns);
