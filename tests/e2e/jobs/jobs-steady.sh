@@ -14,6 +14,8 @@ if [ "$engine" = postgres ] && [ "$duration_s" -lt 600 ]; then
 fi
 start load "${load[@]}" run "${CLIENTS:-16}" "${LARGEST:-50000}"
 wait_for test -s "$work/load.log"
+# These jobs bring the WAL to its full size.
+for warm in 500 1000 1500 2000; do wait_for awk "END {exit NR < $warm}" "$work/load.log"; done
 
 size=(0 0 0) memory=(0 0 0) count=(0 0 0)
 for third in 0 1 2; do
@@ -28,9 +30,13 @@ for third in 0 1 2; do
 done
 end_load
 
-# Steady growth would add two thirds. The WAL and the page cache account for the constant.
-check "the database's size levels off" test "${size[2]}" -le $((size[1] * 5 / 4 + 16384))
-check "the daemon's memory levels off" test "${memory[2]}" -le $((memory[1] * 5 / 4 + 16384))
+# Steady growth would add two thirds. A higher rate retains more jobs, and SQLite's page cache grows with its file.
+size_limit=$((size[1] * 5 / 4))
+[ "${count[2]}" -le "${count[1]}" ] || size_limit=$((size_limit * count[2] / count[1]))
+memory_limit=$((memory[1] * 11 / 10 + 2048))
+[ "$engine" = postgres ] || [ "${size[2]}" -le "${size[1]}" ] || memory_limit=$((memory_limit + size[2] - size[1]))
+check "the database's size levels off" test "${size[2]}" -le $((size_limit + 2048))
+check "the daemon's memory levels off" test "${memory[2]}" -le "$memory_limit"
 [ "$duration_s" -lt 600 ] || check "the rate levels off" test "${count[2]}" -ge $((count[1] * 4 / 5))
 rest_ms $((${KEEP_S:-3} * 1000))
 becomes "every job is deleted" 0 on_database 'SELECT count(*) FROM sluice_jobs'

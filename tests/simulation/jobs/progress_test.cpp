@@ -2,6 +2,7 @@
 // - A submission is decided, and a due job with a free worker starts, within a bound. Otherwise,
 //   the job's status must name an obstacle that the model confirms.
 // - No job starts before its due time, unless it was cancelled and then retried.
+// - No job starts during a confirmed pause, even after a restart.
 // - A stalled lane is reported, and one bad replica does not fail a backlog.
 // - After the faults, every confirmed job has an outcome, and all storage is released.
 #include <set>
@@ -46,6 +47,7 @@ class Trial : Site {
     for (std::int64_t ms = 0; ms < 1000; ms += kTickMs)
       tick();
     resend_submissions();
+    resend_pauses();
   }
   // Large jobs are large only in their headers, by which the daemon and the storage model count.
   void enlarge(std::size_t service, std::int64_t bytes) {
@@ -122,17 +124,19 @@ class Trial : Site {
       ask("cancel", job);
       job.due_ms = 0;
     }
+    if (dice.one_in(80)) {
+      ask("delete", job);
+      job.is_deleted = true;
+    }
   }
 
   void inject_faults(int second) {
     if (second == 20 || second == 55) crash(services[kKilled].workers.begin()->second, 1000);
     if (dice.one_in(100)) crash(services[kMixed].workers.rbegin()->second, dice.below(60'000));
     if (std::ssize(storage.defects) < defects_ && dice.one_in(20)) add_defect();
-    if (scheduler() != nullptr && dice.one_in(services[kMixed].is_paused ? 40 : 400)) {
-      const bool pauses = services[kMixed].is_paused ^= true;
-      scheduler()->pause_lanes(
-          [pauses](const LaneKey& lane) { return pauses && lane.service == name_of(kMixed); });
-    }
+    if (const Service& mixed = services[kMixed];
+        !mixed.pause_request && dice.one_in(mixed.wants_pause ? 40 : 400))
+      set_pause(kMixed, !mixed.wants_pause);
     if (has_outages_ && dice.one_in(storage.is_down ? 20 : 300)) storage.is_down ^= true;
     if (has_outages_ && dice.one_in(400)) restart_daemon();
     if (storage.is_down) outage_ms_ = now_ms() + 5000;
@@ -173,6 +177,7 @@ class Trial : Site {
           "DELETE FROM sluice_data", "INSERT INTO sluice_data SELECT * FROM saved_data",
           "UPDATE sluice_head SET restored = 1, leader = NULL"})
       storage.query(text);
+    set_pause(kMixed, services[kMixed].wants_pause);  // The backup has its own pauses.
     resend_submissions();
     for (Job& job : jobs)
       if (job.confirmed_ms > backup_ms_) job.confirmed_ms = kNeverMs;
@@ -201,10 +206,10 @@ class Trial : Site {
   bool has_obstacle(const Job& job, const OpenJob& open) {
     const Service& service = services[job.service];
     const std::string obstacle = scheduler()->obstacle_of(open);
+    // Jobs that were running wait for 25 s after a restart.
     if (obstacle.contains("not due"))
-      return open.header.due_ms <= daemon->broker.active()->ledger.clock().now_ms() +
-                                       std::max<std::int64_t>(1000 * job.delay_s, 25'000);
-    if (obstacle.contains("paused")) return service.is_paused;
+      return now_ms() <= std::max(job.latest_due_ms, loaded_ms + 25'000);
+    if (obstacle.contains("paused")) return service.wants_pause || service.pause_request;
     if (obstacle.contains("this job")) return storage.defects.contains(open.header.seq);
     if (obstacle.contains("avoided"))
       return job.service == kMixed &&
@@ -229,13 +234,13 @@ class Trial : Site {
       }
       const Service& service = services[job.service];
       const OpenJob* open = scheduler() != nullptr ? scheduler()->find(job.id) : nullptr;
+      if (open == nullptr) job.may_wait_until(now_ms());  // A retry can make it due now.
       if (open == nullptr || runs.contains(open->token) || !has_free_worker(service) ||
           has_obstacle(job, *open)) {
         job.excused_ms = now_ms();
         continue;
       }
-      // A job also waits while the jobs before it in its lane are starting.
-      ASSERT_LE(now_ms() - std::max({job.excused_ms, available_ms, service.started_ms}), bound_ms_)
+      ASSERT_LE(now_ms() - std::max(job.excused_ms, available_ms), bound_ms_)
           << "a job of service " << job.service
           << " waits beside a free worker: " << scheduler()->obstacle_of(*open);
     }
@@ -262,11 +267,10 @@ class Trial : Site {
     storage.fails_one_in = 0;
     storage.defects.clear();
     world.limits.service_mb = 1024;
-    if (scheduler() != nullptr) scheduler()->pause_lanes([](const LaneKey&) { return false; });
+    set_pause(kMixed, false);
     for (Job& job : jobs)
       job.behaviour = Job::kSucceeds;
     for (Service& service : services) {
-      service.is_paused = false;
       for (auto& [replica, worker] : service.workers)
         crash(worker, 0);
     }
@@ -290,7 +294,8 @@ class Trial : Site {
       EXPECT_LE(cells[1].number, 1) << "an outcome is stored twice";
     }
     for (const Job& job : jobs)
-      EXPECT_TRUE(job.confirmed_ms == kNeverMs || ended.contains(job.id)) << "a job is lost";
+      EXPECT_TRUE(job.confirmed_ms == kNeverMs || job.is_deleted || ended.contains(job.id))
+          << "a job is lost";
   }
 
   Replica replicas_ = 0;

@@ -24,7 +24,9 @@ struct Service {
   std::int64_t active_ms = 0;        // An attempt was last running at this time.
   std::int64_t denials = 0;          // This many jobs have failed at the worker that denies them.
   bool has_cleared_suspect = false;  // A suspect has succeeded since the latest crash.
-  bool is_paused = false;
+  bool wants_pause = false;
+  // This is the operator's `pause` or `resume`, until the daemon has confirmed it.
+  std::shared_ptr<Answer> pause_request = nullptr;
 };
 
 struct Job {
@@ -38,11 +40,17 @@ struct Job {
   std::int64_t payload_bytes = 0;
   std::int64_t result_bytes = 0;
 
-  std::int64_t due_ms = 0;
-  std::int64_t excused_ms = 0;                   // The job last had a reason to wait at this time.
+  std::int64_t due_ms =
+      0;  // The submitter's delay ends at this time, which a cancellation sets to 0.
+  std::int64_t deferred_ms = 0;    // The handler's retry delay ends at this time.
+  std::int64_t latest_due_ms = 0;  // No delay or backoff can explain a wait beyond this time.
+  std::int64_t excused_ms = 0;     // The job last had a reason to wait at this time.
   std::shared_ptr<Answer> submission = nullptr;  // This is null once the daemon has decided.
   Id id = {};
   std::int64_t confirmed_ms = kNeverMs;
+  bool is_deleted = false;
+
+  void may_wait_until(std::int64_t ms) { latest_due_ms = std::max(latest_due_ms, ms); }
 };
 
 class Site {
@@ -78,8 +86,25 @@ class Site {
     jobs.push_back(std::move(job));
     send(jobs.size() - 1);
   }
-  void ask(const std::string& op, const Job& job, const std::string& rest = "") const {
-    daemon->send("op=" + op + "&id=" + to_string(job.id) + rest, pass_of(name_of(job.service)));
+  std::shared_ptr<Answer> ask(const std::string& op, const Job& job,
+                              const std::string& rest = "") const {
+    return daemon->send("op=" + op + "&id=" + to_string(job.id) + rest,
+                        pass_of(name_of(job.service)));
+  }
+  void set_pause(std::size_t service, bool pauses) {
+    services[service].wants_pause = pauses;
+    services[service].pause_request = daemon->send(
+        (pauses ? "op=pause&to=" : "op=resume&to=") + destination_of(service), as_operator());
+  }
+  void resend_pauses() {
+    for (std::size_t number = 0; number < services.size(); ++number) {
+      Service& service = services[number];
+      if (!service.pause_request || service.pause_request->code == 0) continue;
+      const auto answer = std::exchange(service.pause_request, nullptr);
+      if (answer->code == 200) continue;
+      EXPECT_GE(answer->code, 500) << answer->bytes;
+      set_pause(number, service.wants_pause);
+    }
   }
   void resend_submissions() {
     for (std::size_t number = 0; number < jobs.size(); ++number) {
@@ -89,6 +114,7 @@ class Site {
       if (answer->code == 200) {
         job.id = parse_id(answer->fields["id"]).value_or(Id());
         job.confirmed_ms = job.excused_ms = now_ms();
+        job.may_wait_until(now_ms() + 1000 * job.delay_s);
       } else if (answer->code != 429) {
         EXPECT_GE(answer->code, 500) << answer->bytes;
         send(number);
@@ -102,7 +128,10 @@ class Site {
     ++world.steady_ms;
     daemon = std::make_unique<Daemon>(world);
     for (Service& service : services)
-      service.is_paused = service.has_cleared_suspect = false;
+      service.has_cleared_suspect = false;
+    // The latest failures may not have been committed.
+    for (Job& job : jobs)
+      job.deferred_ms = 0;
   }
   void crash(Worker& worker, std::int64_t downtime_ms) {
     worker.used = 0;
@@ -113,6 +142,7 @@ class Site {
   void tick() {
     const std::int64_t end_ms = now_ms() + kTickMs;
     for (bool is_first = true; now_ms() < end_ms; is_first = false) {
+      if (scheduler() == nullptr) loaded_ms = now_ms();
       if (task_ && now_ms() >= task_ends_ms_) {
         daemon->advance();
         if (const auto task = std::exchange(task_, std::nullopt)) task->finish();
@@ -135,16 +165,23 @@ class Site {
   std::deque<Job> jobs;
   std::map<std::uint64_t, Run> runs;  // The key is the attempt's token.
   std::unique_ptr<Daemon> daemon;
+  std::int64_t loaded_ms = 0;  // The daemon has been active since this time.
 
  private:
+  static constexpr std::int64_t kMaxBackoffMs = 4000;  // A job has four attempts.
+
+  static std::string destination_of(std::size_t service) {
+    return "@work/" + std::to_string(service);
+  }
   void send(std::size_t number) {
     Job& job = jobs[number];
     const std::string key = std::to_string(number);
-    job.submission = daemon->send(
-        "op=submit&to=@work&attempts=4&key=" + key + "&delay=" + std::to_string(job.delay_s) +
-            (job.behaviour == Job::kHangs ? "&attempt_timeout=5\n" : "\n") + key +
-            std::string(static_cast<std::size_t>(job.payload_bytes), ' '),
-        pass_of(name_of(job.service)));
+    job.submission =
+        daemon->send("op=submit&to=" + destination_of(job.service) + "&attempts=4&key=" + key +
+                         "&delay=" + std::to_string(job.delay_s) +
+                         (job.behaviour == Job::kHangs ? "&attempt_timeout=5\n" : "\n") + key +
+                         std::string(static_cast<std::size_t>(job.payload_bytes), ' '),
+                     pass_of(name_of(job.service)));
   }
   void fail_attempt(std::uint64_t token, sluice_reason reason, sluice_delivered delivered) const {
     daemon->scheduler().finished(
@@ -164,6 +201,7 @@ class Site {
     Job& job = jobs.at(std::stoul(offer.body->payload));
     Service& service = services[job.service];
     EXPECT_GE(now_ms(), job.due_ms) << "a job starts before its due time";
+    EXPECT_TRUE(job.due_ms == 0 || now_ms() >= job.deferred_ms) << "a retry delay is ignored";
     bool is_reachable = false;
     for (auto& [replica, worker] : service.workers) {
       if (now_ms() < worker.down_until_ms) continue;
@@ -181,11 +219,19 @@ class Site {
         return start(token, job, worker);
       }
     }
-    if (!is_reachable) fail_attempt(token, SLUICE_UNREACHABLE, SLUICE_NOT_DELIVERED);
+    if (is_reachable) return;
+    job.may_wait_until(now_ms());  // The job goes to the back of its lane.
+    fail_attempt(token, SLUICE_UNREACHABLE, SLUICE_NOT_DELIVERED);
   }
   void start(std::uint64_t token, Job& job, Worker& worker) {
-    EXPECT_FALSE(services[job.service].is_paused) << "a paused job starts";
-    services[job.service].started_ms = now_ms();
+    Service& service = services[job.service];
+    EXPECT_TRUE(!service.wants_pause || service.pause_request) << "a paused job starts";
+    service.started_ms = now_ms();
+    // A job may wait while older jobs of its lane are starting.
+    for (Job& other : jobs) {
+      if (other.service == job.service && !other.submission && job.due_ms <= other.latest_due_ms)
+        other.excused_ms = now_ms();
+    }
     ++worker.used;
     job.id = daemon->offers[token].option.id;
     runs[token] = {&job, &worker, job.behaviour == Job::kHangs ? kNeverMs : now_ms() + job.run_ms,
@@ -194,6 +240,11 @@ class Site {
     daemon->scheduler().delivered(token);
     if (job.behaviour == Job::kSaves)
       ask("save", job, "&token=" + std::to_string(token) + "\nhalf");
+  }
+  void choose_retry_delay(std::uint64_t token, Job& job) const {
+    if (ask("retry_delay", job, "&delay=40&token=" + std::to_string(token))->code != 200) return;
+    job.deferred_ms = now_ms() - kTickMs + 40'000;  // The daemon has read its clock a tick ago.
+    job.may_wait_until(now_ms() + 40'000);
   }
   void end_runs() {
     for (auto next = runs.begin(); next != runs.end();) {
@@ -207,12 +258,14 @@ class Site {
         continue;
       }
       runs.erase(token);
+      run.job->may_wait_until(now_ms() + kMaxBackoffMs);
       if (run.worker != nullptr && run.job->behaviour != Job::kHangs) --run.worker->used;
       if (is_cancelled) continue;
       if (run.worker == nullptr) {
         service.has_cleared_suspect = false;
         fail_attempt(token, SLUICE_LOST_CONTACT, SLUICE_DELIVERED);
       } else if (run.job->behaviour == Job::kOftenFails && !dice.one_in(3)) {
+        if (dice.one_in(4)) choose_retry_delay(token, *run.job);
         fail_attempt(token, SLUICE_REFUSED, SLUICE_DELIVERED);
       } else {
         service.has_cleared_suspect |= run.is_suspect;
