@@ -14,8 +14,12 @@ class BeatFile {
   // With an empty path, the beat is kept only in memory.
   explicit BeatFile(const std::string& path);
 
-  // Returns how far a beat that was read from this database is behind the stored one.
+  // Returns how far a beat that was read from this database is behind the stored one. If a
+  // restore lies between them, only the beats since the latest restore count.
   std::int64_t missing(const std::string& database, std::int64_t beat) const;
+  // Returns the beat with which a restored database continues. It exceeds every beat that another
+  // daemon remembers, even from an earlier restore of the same backup.
+  std::int64_t after_restore() const;
   void store(const std::string& database, std::int64_t beat);
   // Stores a newer beat of the same database.
   void store(std::int64_t beat);
@@ -24,6 +28,7 @@ class BeatFile {
   UniqueFd file_;
   std::string database_;
   std::int64_t beat_ = 0;
+  std::int64_t highest_ = 0;
 };
 
 }  // namespace sluice::jobs

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <unistd.h>
-#include <algorithm>
 #include <utility>
 #include "config/os/private_file.hpp"
 #include "config/os/read_file.hpp"
@@ -105,10 +104,7 @@ Result<Database::Head> Database::acquire(std::int64_t steady_ms, bool may_lead) 
   if (!may_lead || !is_vacant) return head;
   sql_->abort_stale_writers();
   term_ = head->term + 1;
-  // After a restore, the beat must pass every beat that another daemon remembers, even from an
-  // earlier restore of the same backup. The time in microseconds rises faster than any beat.
-  const auto now_us = static_cast<std::int64_t>(realtime_ns() / 1000);
-  const std::int64_t step = head->is_restored ? std::max(now_us, beat_ + 1) - beat_ : 1;
+  const std::int64_t step = head->is_restored ? beat_file_.after_restore() - beat_ : 1;
   const Sql::Statement fence{
       kFence,
       {head->term, beat_, term_, options_.daemon, head->clock.now_ms, head->clock.skew_ms, step}};

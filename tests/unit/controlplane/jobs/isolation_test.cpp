@@ -261,6 +261,7 @@ TEST_F(Jobs, LostTransactionsAreReportedUnlessTheyWereRestored) {
 }
 
 TEST_F(Jobs, AStandbyThatStartsAfterARestoreReportsNoLoss) {
+  world_.database.beat_file = folder_ + "/jobs.beat";
   const auto lost_at_standby = [this] {
     World world = world_;
     world.database.beat_file = folder_ + "/standby.beat";
@@ -278,6 +279,18 @@ TEST_F(Jobs, AStandbyThatStartsAfterARestoreReportsNoLoss) {
   }
   sql("UPDATE sluice_head SET beat = beat - 1");
   EXPECT_EQ(lost_at_standby(), 1);
+}
+
+TEST_F(Jobs, UndoingARestoreLosesOnlyTheTransactionsSinceThen) {
+  world_.database.beat_file = folder_ + "/jobs.beat";
+  sql("UPDATE sluice_head SET restored = 1");
+  restart();
+  for (int i = 0; i < 5; ++i)
+    finish(submit());
+  sql("UPDATE sluice_head SET beat = 1000");
+  restart();
+  EXPECT_GE(daemon_->broker.lost_transactions(), 10);
+  EXPECT_LE(daemon_->broker.lost_transactions(), 30);
 }
 
 TEST_F(Jobs, SuspectsRunTogetherAgainButOnlyTheCulpritFails) {
