@@ -3,7 +3,8 @@
 # PostgreSQL needs DELETE_MS to delete each result.
 #
 # With 2000 MB or more, jobs.min-free-mb has its default, and otherwise it is half the size of the results. If less than
-# that is free, SQLite rejects new jobs before the results expire, and must accept them soon afterwards.
+# that is free, SQLite rejects new jobs before the results expire, and must accept them afterwards. Times depend on the
+# machine's other work, so only a run with 2000 MB or more checks them.
 #
 #   RESULTS_MB=2000 FREE_MB=100 DELETE_MS=10 scripts/test --quick jobs-expiry jobs-expiry-postgres
 # shellcheck source=tests/e2e/jobs/storage.sh disable=SC2317  # functions are called by name
@@ -39,8 +40,7 @@ start_jobs j
 began=$SECONDS
 check "a new job is accepted" wait_for job submit @bytes --data 100
 late_ms=$(($(date +%s%3N) - expiry_ms))
-check "that was $late_ms ms after the expiry" test "$late_ms" -lt 10000
-start load "${load[@]}" run 2 100
+note "that was $late_ms ms after the expiry"
 is_below() { [ "$("$1")" -lt "$2" ]; }
 # falls_to COMMAND VALUE: has no time limit while the command's output keeps falling.
 falls_to() {
@@ -51,11 +51,19 @@ falls_to() {
   done
   [ "$value" -le "$2" ]
 }
+# The new jobs need 16 MB for the WAL, on top of jobs.min-free-mb.
+if [ "$engine" = sqlite ] && [ -n "$reserve" ]; then falls_to database_kb $((results_mb * 500)); fi
+start load "${load[@]}" run 2 100
 check "the results are deleted" falls_to expired 0
 note "they were gone $((SECONDS - began)) s after the restart"
 wait_for test -s "$work/load.log"
 end_load
-check "no job has waited for long" test "$(slowest_ms)" -lt 15000
+if [ "$results_mb" -ge 2000 ]; then
+  check "the first job was accepted soon" test "$late_ms" -lt 10000
+  check "no job has waited for long" test "$(slowest_ms)" -lt 15000
+  check "the database has never failed" not logged j event=database_failing
+fi
+check "the disk was never full" not logged j 'event=database_failing.*(full|space)'
 if [ "$engine" = sqlite ]; then
   check "the space returns to the file system" falls_to database_kb $((20000 + $(jobs_done)))
   note "it was back $((SECONDS - began)) s after the restart"

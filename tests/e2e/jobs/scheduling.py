@@ -101,12 +101,24 @@ async def bad_replica(web, fault):
     def fail(message):
         raise sluice.HandlerError(500, "broken")
 
-    await start_worker(fault, slots=2)
-    bad = await agents.enter_async_context(sluice.Agent(sys.argv[2]))
-    jobs = await asyncio.gather(*(web.submit(f"@{fault}", "0.1", attempts=1) for _ in range(150)))
+    async def work(message):
+        started.append("good")
+        await has_failed.wait()
+        await asyncio.sleep(0.05)
+        return ""
+
+    has_failed = asyncio.Event()
+    good, bad = [await agents.enter_async_context(sluice.Agent(sys.argv[2])) for _ in range(2)]
+    good.serve(fault, parallel=2)(work)
+    jobs = await asyncio.gather(*(web.submit(f"@{fault}", "", attempts=1) for _ in range(150)))
+    await until(lambda: started)
     bad.serve(fault, callers=["e2e/test/other"] if fault == "denies" else None)(fail)
+    while not [status async for status in web.jobs(state="failed", to=f"@{fault}")]:
+        await asyncio.sleep(0.05)
+    has_failed.set()
     results = await asyncio.gather(*(job.result() for job in jobs), return_exceptions=True)
     failed = sum(isinstance(result, sluice.Error) for result in results)
+    print(f"{failed} of {len(jobs)} jobs have failed")
     assert 0 < failed <= 30, failed
 
 

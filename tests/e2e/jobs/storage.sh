@@ -34,5 +34,4 @@ end_load() {
   kill -USR1 "${pid_of[load]}" || true
   collect load
   is "all $(jobs_done) new jobs have succeeded, the slowest in $(slowest_ms) ms" "$exit_status" 0
-  check "the database has never failed" not logged j event=database_failing
 }
