@@ -29,10 +29,8 @@ void JobLink::receive(std::uint64_t connection, std::string_view packet) {
   jobs::link::ToDaemon reply;
   if (message.has_report()) {
     monitor_.take(connection, message.report(), monotonic_ns());
-    // A daemon reports no directory before it has its settings, nor in release 0.5.0.
-    const std::string& used = message.report().directory();
-    directories_.record(parts_.config.router.state_dir,
-                        used.empty() ? parts_.config.jobs.directory : used);
+    if (const std::string& id = message.report().database_id(); !id.empty())
+      databases_.record(parts_.config.router.state_dir, id, message.report().directory());
     write_settings(*reply.mutable_settings());
   } else if (message.has_pass()) {
     issue_pass(message.pass(), *reply.mutable_pass());

@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "config/config.hpp"
-#include "controlplane/api/jobs/directory_recorder.hpp"
+#include "controlplane/api/jobs/database_recorder.hpp"
 #include "controlplane/api/jobs/job_monitor.hpp"
 #include "controlplane/api/jobs/job_socket.hpp"
 #include "controlplane/registry/credentials/job_passes.hpp"
@@ -50,7 +50,7 @@ class JobLink {
 
   Parts parts_;
   JobMonitor monitor_;
-  JobDirectoryRecorder directories_;
+  JobDatabaseRecorder databases_;
   // By connection and tenant.
   std::multimap<std::pair<std::uint64_t, std::uint32_t>, std::promise<Result<std::uint64_t>>>
       deletions_;

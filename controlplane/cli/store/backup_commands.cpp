@@ -11,12 +11,11 @@
 #include <algorithm>
 #include <array>
 #include <filesystem>
-#include <set>
 
 #include "config/change/history.hpp"
 #include "config/gateway.hpp"
 #include "config/os/file_error.hpp"
-#include "config/os/jobs_directories.hpp"
+#include "config/os/job_databases.hpp"
 #include "config/os/read_file.hpp"
 #include "config/os/store_mark.hpp"
 #include "controlplane/cli/config/this_router.hpp"
@@ -198,9 +197,8 @@ class Collector {
   // The list refers to the descriptors in `opened`.
   void add_jobs(const std::string& file, const config::Config& config, JobsFiles& opened) {
     // The default directory may belong to another router on this machine.
-    const auto used = config::read_jobs_directories(config.router.state_dir);
-    const bool is_ours = file == config::kDefaultPath ||
-                         (used && std::ranges::count(*used, config.jobs.directory) != 0) ||
+    const auto used = config::read_job_databases(config.router.state_dir);
+    const bool is_ours = file == config::kDefaultPath || (used && !used->empty()) ||
                          config.jobs.directory != config::Jobs().directory ||
                          std::ranges::any_of(config.tenants, &config::Tenant::jobs);
     if (!status_ || !is_ours) return;
@@ -340,28 +338,6 @@ Status check_jobs_are_in_place(const api::JobStorageReply& used, const config::J
                   used.database_file().empty() ? "SQLite" : "PostgreSQL"));
 }
 
-void warn_of_missing_jobs(const std::string& file, const config::Config& config,
-                          bool is_served_elsewhere, JobsFiles& jobs) {
-  std::set<std::string> used;
-  if (const auto recorded = config::read_jobs_directories(config.router.state_dir)) {
-    used.insert(recorded->begin(), recorded->end());
-  } else {
-    jobs.warnings.push_back("the backup may lack the jobs of an earlier jobs.directory: " +
-                            recorded.error().message());
-  }
-  if (jobs.files.empty() && (!used.empty() || !is_served_elsewhere) &&
-      std::ranges::any_of(config.tenants, &config::Tenant::jobs)) {
-    jobs.warnings.push_back(
-        fmt::format("the backup contains no jobs, because {} has none; back up the router that "
-                    "runs sluice-jobs, or correct jobs.directory",
-                    config.jobs.directory));
-  }
-  // Release 0.5.0 has recorded no directories.
-  if (file == config::kDefaultPath) used.insert(config::Jobs().directory);
-  for (std::string& warning : warnings_of_jobs_left(used, config.jobs.directory))
-    jobs.warnings.push_back(std::move(warning));
-}
-
 // The list names files in `scratch` and `jobs`. `path`: of the backup; empty for a pipe.
 Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scratch>& scratch,
                            JobsFiles& jobs) {
@@ -400,7 +376,7 @@ Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scrat
   if (auto ok = check_jobs_are_in_place(*storage, config->jobs); !ok)
     return fail(ok.error(), "no backup was written");
   collector.add_jobs(file, *config, jobs);
-  warn_of_missing_jobs(file, *config, storage->served_elsewhere(), jobs);
+  warn_of_missing_jobs(*config, storage->served_elsewhere(), jobs);
   auto files = collector.take();
   if (!files) return std::unexpected(files.error());
   return BackupList{.router = config->router.name,

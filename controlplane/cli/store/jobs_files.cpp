@@ -5,12 +5,16 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 
 #include "config/os/check_run.hpp"
 #include "config/os/file_error.hpp"
+#include "config/os/job_databases.hpp"
+#include "config/os/read_file.hpp"
 #include "sluice/base/text.hpp"
+#include "sluice/base/utf8.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -29,6 +33,8 @@ class JobsDirectory {
     Status ok = add("jobs.key");
     if (ok) ok = jobs_.database_file.empty() ? add_sqlite() : add_database_file();
     if (!ok) return std::unexpected(ok.error());
+    if (const auto id = config::read_file(jobs_.directory + "/jobs.expected", 1024))
+      found_.database_id = trimmed(*id);
     return std::move(found_);
   }
 
@@ -117,24 +123,24 @@ Result<JobsFiles> open_jobs_files(const config::Jobs& jobs) {
   return JobsDirectory(jobs).open();
 }
 
-std::vector<std::string> warnings_of_jobs_left(const std::set<std::string>& used,
-                                               const std::string& current) {
-  namespace fs = std::filesystem;
-  std::vector<std::string> warnings;
-  for (const std::string& directory : used) {
-    std::error_code error;
-    const auto may_have = [&](const char* name) {
-      return fs::symlink_status(fs::path(directory) / name, error).type() !=
-             fs::file_type::not_found;
-    };
-    if (fs::equivalent(directory, current, error) || !(may_have("jobs.db") || may_have("jobs.key")))
-      continue;
-    warnings.push_back(
-        fmt::format("the backup lacks the jobs in {}, because jobs.directory is now {}; change the "
-                    "setting back, or delete the old files if you no longer need them",
-                    directory, current));
+void warn_of_missing_jobs(const config::Config& config, bool is_served_elsewhere, JobsFiles& jobs) {
+  if (jobs.files.empty() && !is_served_elsewhere &&
+      std::ranges::any_of(config.tenants, &config::Tenant::jobs)) {
+    jobs.warnings.push_back(
+        fmt::format("the backup contains no jobs, because {} has none; back up the router that "
+                    "runs sluice-jobs, or correct jobs.directory",
+                    config.jobs.directory));
   }
-  return warnings;
+  const auto used = config::read_job_databases(config.router.state_dir);
+  if (!used) return jobs.warnings.push_back("the backup may lack jobs: " + used.error().message());
+  for (const auto& [id, directory] : *used) {
+    if (id == jobs.database_id) continue;
+    jobs.warnings.push_back(fmt::format(
+        "the backup lacks the jobs of a database that sluice-jobs has used with {}; check that "
+        "jobs.directory is correct and its disk is mounted, or delete {} if you no longer need "
+        "them",
+        without_controls(directory), config::job_database_record(config.router.state_dir, id)));
+  }
 }
 
 }  // namespace sluice::cli

@@ -5,7 +5,6 @@
 #include <sys/stat.h>
 
 #include <cstdint>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -23,6 +22,7 @@ struct JobsFiles {
   };
   struct stat directory{};
   std::vector<File> files;
+  std::string database_id;            // empty if it is unknown
   std::string database_file;          // if it is outside the directory
   std::vector<std::string> warnings;  // why the backup may lack jobs
 };
@@ -30,9 +30,7 @@ struct JobsFiles {
 // Returns no files if the daemon has never run here. The snapshot of an SQLite database has no
 // name, and takes disk space until the result is destroyed.
 Result<JobsFiles> open_jobs_files(const config::Jobs& jobs);
-// Returns a warning for each directory in `used`, other than `current`, that may still hold jobs or
-// their key.
-std::vector<std::string> warnings_of_jobs_left(const std::set<std::string>& used,
-                                               const std::string& current);
+// Adds a warning for each database that this router has used, and that `jobs` does not belong to.
+void warn_of_missing_jobs(const config::Config& config, bool is_served_elsewhere, JobsFiles& jobs);
 
 }  // namespace sluice::cli

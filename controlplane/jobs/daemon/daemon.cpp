@@ -204,6 +204,7 @@ void Daemon::report() {
   link::FromDaemon message;
   link::Report& state = *message.mutable_report();
   state.set_role(role());
+  state.set_database_id(broker_.database_id());
   state.set_directory(started_with_.directory);
   state.set_database_file(started_with_.database_file);
   state.set_lost_transactions(static_cast<std::uint64_t>(broker_.lost_transactions()));

@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
 # An operator pauses and inspects jobs, retries them after a revocation, and backs them up.
+export ENGINE=sqlite
 # shellcheck source=tests/e2e/jobs/faults.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/faults.sh"
 
@@ -54,16 +55,22 @@ check "the daemon asks for a restart after a move" wait_for logged j restart_nee
 check "a backup fails until then" refused "still uses $work/jobs" back_up stale
 stop j INT
 check "and warns if the new directory has no jobs" grep 'warning: the backup contains no jobs' <(back_up empty)
-[ "$engine" = sqlite ] || install -D "$work"/{jobs,moved}/jobs.key
 start_jobs j
-left_behind="warning: the backup lacks the jobs in $work/jobs,"
+left_behind="warning: the backup lacks the jobs of a database .* with $work/jobs;"
+records() { find /run/r/state -name '*.jobs-database' | wc -l; }
+wait_for prints 2 records
 check "it names the old directory after the daemon's restart" grep "$left_behind" <(back_up restarted)
 stop j INT
-stop r-cp
-check "also without the control plane" grep "$left_behind" <(back_up stopped)
 rm -r "$work/moved"
 mv "$work/jobs" "$work/moved"
+rm "$(back_up interim | grep -o '/[^ ]*\.jobs-database')"
 back_up complete >"$work/out"
 check "it has the files after their move" grep 'It also contains' "$work/out"
-check "and no longer warns" not grep 'warning: the backup' "$work/out"
+check "and no longer warns of a database that was given up" not grep 'warning: the backup' "$work/out"
+
+# Without its disk, the daemon creates another database in the empty mount point.
+mv "$work/moved" "$work/disk"
+start_jobs j
+stop r-cp
+check "a backup notices that, also without the control plane" grep "$left_behind" <(back_up unmounted)
 finish
