@@ -15,5 +15,5 @@ export interface JobAttempt {
    * If this attempt fails, the next one starts after this delay instead of the usual backoff. The SDK always provides
    * this method. It is optional so that a mock can omit it.
    */
-  setRetryDelay?(delayMs: number): Promise<void>;
+  setRetryDelayMs?(delayMs: number): Promise<void>;
 }

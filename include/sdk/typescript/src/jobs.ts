@@ -130,7 +130,7 @@ export class JobClient {
         const data = encodeOutput(() => wholeBytes(checkpoint, 'a checkpoint', 1));
         await ask(new JobOperation('save', {id, token, number: ++this.#serial}, {}, data));
       },
-      setRetryDelay: async (delayMs) => {
+      setRetryDelayMs: async (delayMs) => {
         await ask(new JobOperation('retry_delay', {id, token, delay: retryDelayText(delayMs)}));
       },
     };

@@ -74,7 +74,7 @@ function jobIn({job: id, attempt = 1, checkpoint, signal}: MessageOptions): JobA
   return {id, attempt, load: async () => saved, async save(payload) {
     if (signal?.aborted) throw new SluiceError('this attempt has ended', 'cancelled');
     saved = copy(payload);
-  }, setRetryDelay: async (delayMs) => void retryDelayText(delayMs)};
+  }, setRetryDelayMs: async (delayMs) => void retryDelayText(delayMs)};
 }
 
 /** Makes a request. An iterator gives a message in parts, as a handler with `parts: true` gets it. */

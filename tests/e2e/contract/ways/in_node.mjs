@@ -105,7 +105,7 @@ async function* inParts(message) {
       else if (order.what === 'reply') return yield order.text;
       else if (order.what === 'part') yield order.text;
       else if (['load', 'save'].includes(order.what)) await reportFields(order, checkpoint(order, message));
-      else if (order.what === 'retry_delay') await reportFields(order, message.job.setRetryDelay(+order.delay));
+      else if (order.what === 'retry_delay') await reportFields(order, message.job.setRetryDelayMs(+order.delay));
       else if (order.what === 'oversize' && order.text === 'result') return yield 'x'.repeat(17 << 20);
       else if (order.what === 'oversize') await message.job.save('x'.repeat(17 << 20));
       else await follow(order);

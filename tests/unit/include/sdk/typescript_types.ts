@@ -32,4 +32,4 @@ console.log((await handle((input) => input.capability, made('a', {capability: 'b
 // A mock needs only these members.
 const attempt: JobAttempt = {id: 'a', attempt: 1, load: async () => undefined, save: async () => {}};
 const mocked: Pick<Input, 'job'> = {job: attempt};
-await mocked.job?.setRetryDelay?.(1000);
+await mocked.job?.setRetryDelayMs?.(1000);
