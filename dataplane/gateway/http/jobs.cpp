@@ -34,7 +34,7 @@ std::string error_json(const std::optional<agentlib::Failure>& error) {
   return error ? to_json(failure_from(agentlib::Failure(*error))) : "null";
 }
 
-std::string status_json(const job_client::JobStatus& status) {
+std::string status_json(const job_client::JobStatus& status, bool has_history) {
   auto json = JsonWriter::object();
   json.member("id", status.id).member("state", status.state).member("to", status.to);
   json.member("attempt", status.attempt).raw("due", time_json(status.due_ms));
@@ -44,7 +44,7 @@ std::string status_json(const job_client::JobStatus& status) {
   if (status.size) json.member("size", *status.size);
   if (status.submitted_ms != 0) json.raw("submitted", time_json(status.submitted_ms));
   if (!status.obstacle.empty()) json.member("obstacle", status.obstacle);
-  if (status.history.empty()) return json.take();
+  if (!has_history) return json.take();
   json.key("history").begin_array();
   for (const job_client::AttemptStatus& attempt : status.history) {
     json.begin_object().member("attempt", attempt.number).member("worker", attempt.worker);
@@ -121,7 +121,7 @@ class JobCall final : public Handler {
     const std::string location =
         std::string(exchange_.url()) + "/jobs/" + percent_encoded(status.id);
     const std::array headers{kNoStore, Header{"Location", location}};
-    exchange_.respond(is_accepted ? 202 : 200, kJson, status_json(status) + '\n',
+    exchange_.respond(is_accepted ? 202 : 200, kJson, status_json(status, op_ == "status") + '\n',
                       Headers(headers).first(is_accepted ? 2 : 1));
   }
 
@@ -131,7 +131,7 @@ class JobCall final : public Handler {
     auto json = JsonWriter::object();
     json.key("jobs").begin_array();
     for (const job_client::JobStatus& job : page->jobs)
-      json.raw(status_json(job));
+      json.raw(status_json(job, false));
     json.end_array().key("next");
     page->next.empty() ? json.null() : json.value(page->next);
     exchange_.respond(200, kJson, json.take() + '\n', std::array{kNoStore});

@@ -131,6 +131,9 @@ TEST_F(JobRoutes, AListHasPagesAndAStatusItsHistory) {
   answer("state=running\nattempt=1&worker=w&started=5\n");
   EXPECT_THAT(status.body,
               HasSubstr(R"([{"attempt":1,"worker":"w","started":5.000,"ended":null,)"));
+  const auto& waiting = send({"GET", kPath});
+  answer("state=waiting\n");
+  EXPECT_THAT(waiting.body, HasSubstr(R"("history":[])"));
   EXPECT_EQ(send({"GET", "/jobs", "op=delete"}).status, 400U);
   EXPECT_EQ(send({"POST", "/jobs"}).status, 405U);
 }
