@@ -283,4 +283,14 @@ void Scheduler::save(OpenJob& job, std::string_view checkpoint, std::uint64_t nu
   ledger_.update(job.lane->key, job.header, next, content, std::move(on_commit));
 }
 
+// The delay counts from the end of the attempt. The stored due time applies if the daemon ends
+// first.
+void Scheduler::set_retry_delay(OpenJob& job, std::int64_t delay_ms,
+                                DatabaseQueue::OnCommit on_commit) {
+  job.body->attempt.set_retry_delay_ms(delay_ms);
+  Header next = job.header;
+  next.due_ms = now_ms() + delay_ms;
+  ledger_.update(job.lane->key, job.header, next, {}, std::move(on_commit));
+}
+
 }  // namespace sluice::jobs

@@ -29,6 +29,17 @@ Terms& record_attempt(Body& body, std::int64_t now_ms, const agentlib::Failure* 
   return body.terms;
 }
 
+void record_orphaned_attempt(const Header& job, Terms& terms, std::int64_t now_ms) {
+  Body body{std::move(terms)};
+  body.attempt.set_number(job.attempts + 1U);
+  if (job.due_ms > now_ms) body.attempt.set_retry_delay_ms(job.due_ms - now_ms);
+  const agentlib::Failure failure{
+      .reason = SLUICE_RESTARTED,
+      .delivered = SLUICE_DELIVERED,
+      .text = "the attempt was running before sluice-jobs restarted, and its outcome is unknown"};
+  terms = std::move(record_attempt(body, now_ms, &failure));
+}
+
 bool keeps_due_time(const Header& job, const Terms& terms) {
   return job.state == State::kFailed &&
          (job.attempts == 0 ||

@@ -22,4 +22,8 @@ Terms& record_attempt(Body& body, std::int64_t now_ms, const agentlib::Failure* 
 // keeps such a time, but skips the daemon's own backoff.
 bool keeps_due_time(const Header& job, const Terms& terms);
 
+// Records the attempt of a stored job that was running when its daemon ended. The worker and the
+// start are unknown, because storing them would cost another write for each attempt.
+void record_orphaned_attempt(const Header& job, Terms& terms, std::int64_t now_ms);
+
 }  // namespace sluice::jobs

@@ -74,6 +74,7 @@ class Scheduler {
   // higher than the attempt's last number.
   void save(OpenJob& job, std::string_view checkpoint, std::uint64_t number,
             DatabaseQueue::OnCommit on_commit);
+  void set_retry_delay(OpenJob& job, std::int64_t delay_ms, DatabaseQueue::OnCommit on_commit);
   // Withdraws the offers, and with `also_running` all attempts, without counting them against their
   // jobs. Returns whether no attempt is left.
   bool interrupt(bool also_running);

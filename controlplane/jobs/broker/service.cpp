@@ -108,12 +108,10 @@ void JobService::begin(Exchange& exchange) {
                     "this attempt of the job has ended, or belongs to another worker");
     if (request.operation == JobRequest::kLoad)
       return look_up(exchange, &JobService::load_checkpoint, Kind::kCheckpoint);
-    if (request.operation == JobRequest::kRetryDelay) {
-      job->body->attempt.set_retry_delay_ms(request.delay_ms);
-      return reply(exchange.number, "\n");
-    }
-    return scheduler_.save(*job, request.bytes, request.number,
-                           [this, number = exchange.number] { reply(number, "\n"); });
+    const auto confirm = [this, number = exchange.number] { reply(number, "\n"); };
+    if (request.operation == JobRequest::kRetryDelay)
+      return scheduler_.set_retry_delay(*job, request.delay_ms, confirm);
+    return scheduler_.save(*job, request.bytes, request.number, confirm);
   }
   if (const char* denial = denial_of(exchange.message->caller.get()))
     return reject(exchange, Code::kDenied, denial);
@@ -450,12 +448,15 @@ void JobService::pause_or_resume(const Exchange& exchange) {
     return reject(exchange, Code::kDenied, "only the operator can pause and resume jobs");
   const std::uint16_t tenant = exchange.lane.tenant;
   Pauses::Destinations paused = pauses_.of(tenant);
-  paused.erase(exchange.request.to);
+  const bool was_paused = paused.erase(exchange.request.to) != 0;
+  const bool warns = !was_paused && exchange.request.operation == JobRequest::kResume;
   if (exchange.request.operation == JobRequest::kPause) paused.insert(exchange.request.to);
   if (paused.size() > Pauses::kMaxPerTenant)
     return reject(exchange, Code::kLimit, "a tenant can have at most 100 paused destinations");
-  pauses_.replace(tenant, std::move(paused), [this, tenant, number = exchange.number] {
-    reply(number, pauses_line(tenant).finish());
+  pauses_.replace(tenant, std::move(paused), [this, tenant, warns, number = exchange.number] {
+    auto line = pauses_line(tenant);
+    if (warns) line.add("warning", "there is no pause with exactly this destination");
+    reply(number, line.finish());
   });
 }
 

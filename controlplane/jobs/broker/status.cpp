@@ -1,5 +1,6 @@
 #include "controlplane/jobs/broker/status.hpp"
 
+#include <algorithm>
 #include "controlplane/jobs/broker/history.hpp"
 #include "sluice/agent/pass.hpp"
 
@@ -40,8 +41,13 @@ StatusLine StatusWriter::detailed(const JobRow& row, const Terms& terms, Console
     line.add("size", row.header.data_bytes);
   }
   add_time(line, "submitted", terms.submitted_ms());
-  if (const auto claims = agent::read_claims(terms.claims()))
+  if (const auto claims = agent::read_claims(terms.claims())) {
     line.add("pass", agent::pass_id_text(claims->id));
+    const auto ends_ms = std::min(terms.ends_ms(), ledger_.clock().from_unix_s(claims->expires_s));
+    if (row.header.state == State::kFailed && row.header.attempts < terms.attempts() &&
+        row.header.due_ms >= ends_ms)
+      line.add("obstacle", "its lifetime or its pass ends before the next attempt would be due");
+  }
   if (const OpenJob* job = open_job(row); job != nullptr && job->header.state == State::kWaiting)
     line.add("obstacle", scheduler_.obstacle_of(*job));
   return line;

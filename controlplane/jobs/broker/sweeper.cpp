@@ -1,6 +1,8 @@
 #include "controlplane/jobs/broker/sweeper.hpp"
 
+#include <algorithm>
 #include <utility>
+#include "controlplane/jobs/broker/history.hpp"
 #include "controlplane/jobs/store/tables.hpp"
 
 namespace sluice::jobs {
@@ -25,9 +27,11 @@ void Sweeper::end_step() {
 void Sweeper::load_row(JobRow& row) {
   // A worker cancels its handler at most this long after the previous daemon fell silent.
   constexpr std::int64_t kOrphanMs = 25'000;
-  const auto terms = ledger_.terms_of(row);
+  auto terms = ledger_.terms_of(row);
   if (!terms || scheduler_.find(row.header.id) != nullptr)
     return ledger_.fail(row.lane, row.header, damage_failure());
+  const bool was_running = row.header.state == State::kRunning;
+  if (was_running) record_orphaned_attempt(row.header, *terms, ledger_.clock().now_ms());
   if (is_restored_) {
     const Failure failure{
         .reason = SLUICE_RESTARTED,
@@ -37,13 +41,14 @@ void Sweeper::load_row(JobRow& row) {
     Header failed = row.header;
     failed.state = State::kFailed;
     ++unfinished_;
-    return ledger_.update(row.lane, row.header, failed, {.error = &failure},
+    return ledger_.update(row.lane, row.header, failed,
+                          {.terms = was_running ? &*terms : nullptr, .error = &failure},
                           [this] { end_step(); });
   }
-  if (Header next = row.header; next.state == State::kRunning) {
+  if (Header next = row.header; was_running) {
     next.state = State::kWaiting;
-    next.due_ms = ledger_.clock().now_ms() + kOrphanMs;
-    ledger_.update(row.lane, row.header, next, {});
+    next.due_ms = std::max(next.due_ms, ledger_.clock().now_ms() + kOrphanMs);
+    ledger_.update(row.lane, row.header, next, {.terms = &*terms});
   }
   scheduler_.add(row.lane, row.header, *terms);
 }

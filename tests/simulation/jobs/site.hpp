@@ -242,7 +242,8 @@ class Site {
       ask("save", job, "&token=" + std::to_string(token) + "\nhalf");
   }
   void choose_retry_delay(std::uint64_t token, Job& job) const {
-    if (ask("retry_delay", job, "&delay=40&token=" + std::to_string(token))->code != 200) return;
+    // The delay applies even before the daemon has stored and confirmed it.
+    if (ask("retry_delay", job, "&delay=40&token=" + std::to_string(token))->code >= 400) return;
     job.deferred_ms = now_ms() - kTickMs + 40'000;  // The daemon has read its clock a tick ago.
     job.may_wait_until(now_ms() + 40'000);
   }

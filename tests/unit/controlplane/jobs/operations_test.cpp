@@ -134,6 +134,32 @@ TEST_F(Jobs, AHandlersRetryDelayAppliesOnceAndSurvivesARestart) {
   EXPECT_NE(token_of(id), 0U);
 }
 
+TEST_F(Jobs, ARunningAttemptAndItsRetryDelaySurviveACrashOrRestore) {
+  for (const bool restores : {false, true}) {
+    const std::string id = submit();
+    refuse(id);
+    run(1000);
+    ask("retry_delay&delay=3600", attempt(id, accept(id)));
+    if (restores) sql("UPDATE sluice_head SET restored = 1");
+    restart();
+    EXPECT_TRUE(lines_of(ask("status", id).bytes).at(1)["error"].contains("was running"));
+    if (restores) ask("retry", id);
+    run(3'500'000);
+    EXPECT_EQ(token_of(id), 0U);
+    run(100'000);
+    ASSERT_NE(token_of(id), 0U);
+    finish(id);
+  }
+}
+
+TEST_F(Jobs, ARetryDelayBeyondTheLifetimeExplainsTheFailure) {
+  const std::string id = submit("&lifetime=60");
+  ask("retry_delay&delay=61", attempt(id, accept(id)));
+  refuse(id, SLUICE_REFUSED, 429);
+  EXPECT_EQ(field(id) + field(id, "code"), "failed429");
+  EXPECT_TRUE(field(id, "obstacle").contains("lifetime"));
+}
+
 TEST_F(Jobs, AnErrorAtTheWorkersDeadlineIsATimeout) {
   const std::string id = submit("&attempt_timeout=5");
   accept(id);
