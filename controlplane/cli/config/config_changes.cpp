@@ -16,12 +16,18 @@ namespace {
 // Both processes use this key, but only the control plane reloads it.
 constexpr std::string_view kLogLevelKey = "log.level";
 
+// The router applies these keys at once, but sluice-jobs reads them only when it starts.
+bool needs_jobs_restart(std::string_view key) {
+  return key == "jobs.directory" || key == "jobs.database-file";
+}
+
 }  // namespace
 
 std::string text_of(const std::vector<ShownChange>& changes, const Paint& paint) {
   Table table({"KEY", "BEFORE", "AFTER", "TAKES EFFECT"});
   for (const ShownChange& change : changes) {
     const char* live = change.key == kLogLevelKey ? "at once in the control plane" : "at once";
+    if (needs_jobs_restart(change.key)) live = "after a restart of sluice-jobs";
     table.row({printable(change.key), printable(change.before), printable(change.after),
                change.restart.empty() ? live : "after a restart of " + change.restart});
   }
@@ -59,6 +65,10 @@ std::string difference_lines(const Differences& differences, const std::string& 
     const std::string key = printable(named_key(difference.key(), file));
     if (key == kLogLevelKey) {
       text += "  log.level: in effect in the control plane; the dataplane needs a restart for it\n";
+      continue;
+    }
+    if (needs_jobs_restart(key)) {
+      text += fmt::format("  {}: takes effect after a restart of sluice-jobs\n", key);
       continue;
     }
     text += difference.live()

@@ -162,6 +162,7 @@ Outcome pause_or_resume(Context& c, std::string_view op) {
   Session session(c);
   const auto reply = session.perform(op, {{"to", c.args.text("DESTINATION")}});
   if (!reply) return std::unexpected(reply.error());
+  print_warning(c, JobStatus::of(reply->fields).warning);
   const auto paused = JobPage::of(*reply).value_or(JobPage()).paused;
   if (c.json) {
     c.print(JsonWriter().begin_object().list("paused", paused).end_object().take());

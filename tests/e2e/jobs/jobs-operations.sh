@@ -18,6 +18,7 @@ is "the job says why it waits" "$(shown '"\(.key) \(.bytes) \(.obstacle)"')" 'or
 is "the list names the pause" "$(get '.paused[0]' job list --tenant 1)" @work
 is "the submitter reads the payload" "$(job payload "$id")" 'echo confidential'
 check "the worker's service cannot" refused 'has no job' "$sluice" job payload "$id" --file "$work/worker.agent"
+like "resuming another destination warns" "$(ask job resume @wrok --tenant 1 2>&1)" 'warning: there is no pause'
 is "the operator resumes it" "$(ask job resume @work --tenant 1)" 'nothing is paused'
 is "the job runs" "$(result_of "$id")" confidential
 like "its history names the worker" "$(shown '.history[0].worker')" '^e2e/test/worker/'
@@ -51,6 +52,7 @@ back_up() { "$sluice" backup "$work/$1" --config "$work/r.yaml" 2>&1; }
 like "a backup has the daemon's files" "$(back_up whole | xargs -0)" 'It also contains'
 { ask config set jobs.directory "$work/moved" && ask config commit; } >"$work/out" 2>&1
 check "the commit says that jobs do not move" grep "move the files in $work/jobs " "$work/out"
+check "and names the daemon to restart" grep 'takes effect after a restart of sluice-jobs' "$work/out"
 check "the daemon asks for a restart after a move" wait_for logged j restart_needed
 check "a backup fails until then" refused "still uses $work/jobs" back_up stale
 stop j INT
