@@ -98,7 +98,7 @@ void Scheduler::forget(OpenJob& job) {
 }
 
 void Scheduler::fail(OpenJob& job, Failure failure) {
-  // An attempt that was interrupted by a restart leaves no record, so any job may have run.
+  // An attempt that was interrupted by a restart may leave no record, so any job may have run.
   failure.delivered =
       job.header.state == State::kRunning ? SLUICE_DELIVERED : SLUICE_MAYBE_DELIVERED;
   const bool was_running = job.header.state == State::kRunning;
@@ -150,7 +150,9 @@ void Scheduler::pause_lanes(std::function<bool(const LaneKey&)> is_paused) {
 
 std::string Scheduler::obstacle_of(const OpenJob& job) const {
   if (job.header.state == State::kRunning) return {};
-  if (job.is_blocked) return "the database cannot read or change this job";
+  // If the next read is due but has not begun, something else holds the job back.
+  if (job.is_blocked && (job.token != 0 || job.header.due_ms > now_ms()))
+    return "the database cannot read or change this job";
   if (job.header.due_ms > now_ms()) return "it is not due yet";
   if (!job.lane->is_paused && job.token == 0 && job.is_suspect() && !job.lane->admits_suspect())
     return "it has lost two workers, and waits for other jobs that may have crashed them";
