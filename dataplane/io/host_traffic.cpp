@@ -34,6 +34,15 @@ bool has_vlan(const rte_mbuf& frame, std::uint16_t vlan) noexcept {
          (load<Big16>(at + sizeof(Big16)).get() & kVlanMask) == vlan;
 }
 
+// Whether this is a multicast frame from the port's own MAC address. An AF_PACKET socket captures
+// such frames until its filter is attached, and a switch in hairpin mode reflects them. The kernel
+// would conclude that another station uses its IPv6 address, and disable that address.
+bool is_own_multicast(const rte_mbuf& frame, const MacAddress& mac) noexcept {
+  if (frame.data_len < sizeof(EthernetHeader)) return false;
+  const auto ethernet = load<EthernetHeader>(rte_pktmbuf_mtod(&frame, const void*));
+  return (ethernet.destination[0] & 1U) != 0 && ethernet.source == mac;
+}
+
 // Inserts a VLAN tag: moves the MAC addresses forward, and puts the tag between them and the type.
 // Returns false if there is no headroom.
 bool push_vlan(rte_mbuf& frame, std::uint16_t vlan) noexcept {
@@ -76,6 +85,7 @@ void HostTraffic::to_kernel(rte_mbuf& frame) noexcept {
                         : kNoPort;
   if (port >= interfaces_.size()) return;
   if (options_.answers_arp_for && answer_arp(port, frame)) return;
+  if (is_own_multicast(frame, options_.ports->port[port].mac)) return;
   const auto vlan = options_.ports->port[port].vlan;
   bool taken = false;
   if (vlan == 0) {

@@ -39,4 +39,18 @@ stop r-cp
 ip link set sl-p1 down
 start_controlplane r
 becomes "a starting control plane brings the interface up, with the same address" "$first" link_local
+
+# The switch reflects the port's probes for duplicate addresses. Without a nonce, they look like those of the kernel's
+# interface, which has the same MAC address.
+ip link add switch up type bridge mcast_snooping 0
+ip link set wire master switch
+ip link set wire type bridge_slave hairpin on
+sysctl -qw net.ipv6.conf.{all,sl-p1}.enhanced_dad=0
+tested_address() { ip -6 -o address show dev sl-p1 to "$1" | grep -oP 'dadfailed|scope global(?!.*tentative)'; }
+ip address add fd77::1/64 dev sl-p1
+wait_for tested_address fd77::1
+is "a probe from the port's own MAC address is not taken for a duplicate" "$(tested_address fd77::1)" 'scope global'
+ip address add fd77::2/64 dev switch nodad
+ip address add fd77::2/64 dev sl-p1
+becomes "a real duplicate is detected" dadfailed tested_address fd77::2
 finish
