@@ -46,6 +46,12 @@ def cases_by_program(path):
     return programs
 
 
+def tap_details(output, case):
+    """The comments that follow a failed TAP case, which say what it got, shortened to one line."""
+    found = re.search(rf"^not ok {re.escape(case)}\n((?:#.*\n){{1,4}})", output, re.M)
+    return " (" + " ".join(re.sub("(?m)^#", "", found[1]).split())[:600] + ")" if found else ""
+
+
 def count(directory, log_name):
     """(passed, failed, lines about failures) of the reports log_name.* in a directory."""
     programs = cases_by_program(directory / f"{log_name}.junit.xml")
@@ -63,7 +69,8 @@ def count(directory, log_name):
         bad = [(name, problem) for name, problem in cases if problem]
         passed += len(cases) - len(bad)
         failed += len(bad)
-        messages += [f"  {problem}: {program}: {name}" for name, problem in bad]
+        messages += [f"  {problem}: {program}: {name}{tap_details(run.get('stdout', ''), name)}"
+                     for name, problem in bad]
         if not bad and (run["result"] != "OK" or not cases):
             failed += 1
             what = run["result"] if run["result"] != "OK" else "ran no case"
@@ -120,6 +127,9 @@ def self_test():
         if count(directory, "x") != (0, 0, ["skip p: no TUN"]):
             print("test_totals.py --self-test: a scenario that cannot run is not listed with its reason")
             wrong += 1
+    if tap_details("not ok 1 - a\n# got:    2\n# wanted: 3\nok 2 - b\n# c\n", "1 - a") != " (got: 2 wanted: 3)":
+        print("test_totals.py --self-test: a failed check is not listed with what it got")
+        wrong += 1
     return wrong
 
 
