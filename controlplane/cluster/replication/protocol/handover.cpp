@@ -20,8 +20,9 @@ constexpr std::uint64_t kAskAgainNs = kNsPerSecond;   // about a contested agent
 constexpr std::uint64_t kGivenNs = 10 * kNsPerSecond;
 // An agent that moves keeps sending through its old router until the new one has answered it.
 constexpr std::uint64_t kOverlapNs = 125 * kNsPerMs;
-// A busy router extends each step of the overlap by at most this time.
-constexpr std::uint64_t kBarrierNs = 750 * kNsPerMs;
+// The overlap waits this long in total for busy routers. It must end within the five seconds in
+// which the SDK's MoveFilter drops the second copy of a post.
+constexpr std::uint64_t kBarrierNs = 4 * kNsPerSecond;
 
 Frame take_frame(const Id& id, std::uint16_t tenant, const Endpoint& endpoint,
                  std::uint64_t request_ns) {
@@ -211,16 +212,18 @@ bool Handover::has_overlap_ended(const Id& id, Contest& contest, std::uint64_t n
     contest.remove_ns = now_ns + travel_ns_ + contest.overlap_ns;
     contest.barrier_ns = contest.overlap_ns == 0 ? 0 : now_ns + (kOverlapNs / 2);
   };
-  if (contest.remove_ns == 0) begin_step();
+  if (contest.remove_ns == 0) {
+    contest.barrier_limit_ns = now_ns + kBarrierNs;
+    begin_step();
+  }
   if (contest.barrier_ns != 0 && now_ns >= contest.barrier_ns) {
     contest.remove_ns = std::max(contest.remove_ns, now_ns + ((travel_ns_ + kOverlapNs) / 2));
-    if (barrier_(contest.barrier_ns) || now_ns >= contest.barrier_ns + kBarrierNs)
-      contest.barrier_ns = 0;
+    if (barrier_(contest.barrier_ns) || now_ns >= contest.barrier_limit_ns) contest.barrier_ns = 0;
   }
   if (now_ns >= contest.remove_ns && contest.overlap_ns != 0) {
     begin_step();
     contest.overlap_ns = 0;
-    if (departing_) departing_(id, contest.remove_ns + kBarrierNs);
+    if (departing_) departing_(id, std::max(contest.remove_ns, contest.barrier_limit_ns));
   }
   contest.next_ns = contest.barrier_ns != 0 ? contest.barrier_ns : contest.remove_ns;
   return now_ns >= contest.remove_ns;

@@ -94,6 +94,7 @@ class Handover final : public controlplane::OtherRouters {
     std::uint64_t remove_ns = 0;        // set when that router has claimed the agent
     // The present step waits for responses after this time, unless it is 0.
     std::uint64_t barrier_ns = 0;
+    std::uint64_t barrier_limit_ns = 0;  // No step waits for responses beyond this time.
   };
 
   bool is_claimed_by(std::uint32_t router, const Id& id) const;

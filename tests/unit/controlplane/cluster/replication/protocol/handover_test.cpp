@@ -553,7 +553,8 @@ TEST(Handover, ABusyRouterExtendsTheOverlapWithinALimit) {
   };
   EXPECT_NEAR(overlap_ms(0), 250, 10);
   EXPECT_NEAR(overlap_ms(600), 790, 10);
-  EXPECT_NEAR(overlap_ms(9000), 1750, 10);
+  EXPECT_NEAR(overlap_ms(3000), 3190, 10);
+  EXPECT_NEAR(overlap_ms(9000), 4190, 10);
 }
 
 }  // namespace
