@@ -34,6 +34,7 @@ class MoveFilter {
     const auto first = routers_.try_emplace(post, router).first;
     if (first->second == router) return false;
     routers_.erase(first);
+    note_move(now_ns);  // Both routers still serve the agent.
     return true;
   }
 
