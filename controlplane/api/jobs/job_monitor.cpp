@@ -1,5 +1,7 @@
 #include "controlplane/api/jobs/job_monitor.hpp"
 
+#include <algorithm>
+#include <map>
 #include <string>
 
 #include "sluice/agent/job_protocol.hpp"
@@ -54,13 +56,21 @@ void JobMonitor::tick(std::uint64_t now_ns) {
   if (connection_ && now_ns > reported_ns_ + job_monitor::kSilenceNs) disconnected(*connection_);
   std::erase_if(served_ns_,
                 [this](const auto& one) { return !has_jobs(calls_.tenants(), one.first); });
-  const Id capability = id_of_name(jobs::kCapability);
   for (const auto& [id, tenant] : calls_.tenants()) {
     if (!tenant.jobs) continue;
-    if (!served_ns_.contains(id) || calls_.count_members(id, jobs::kCapability, capability) != 0)
-      served_ns_[id] = now_ns;
+    if (!served_ns_.contains(id) || is_served(id)) served_ns_[id] = now_ns;
   }
   if (served_ns_.empty()) attached_ns_.reset();
+}
+
+bool JobMonitor::is_served(std::uint16_t tenant) const {
+  return calls_.count_members(tenant, jobs::kCapability, id_of_name(jobs::kCapability)) != 0;
+}
+
+bool JobMonitor::is_served_elsewhere() const {
+  return !connection_ && std::ranges::all_of(calls_.tenants(), [this](const auto& tenant) {
+    return !tenant.second.jobs || is_served(tenant.first);
+  });
 }
 
 health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {
@@ -75,8 +85,11 @@ health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {
       facts.unserved_tenants.push_back(calls_.tenants().at(id).name);
   }
   facts.store_error = report_.store_error();
+  facts.blockage = report_.blockage();
+  facts.lost_transactions = report_.lost_transactions();
   facts.is_split = report_.role() == jobs::link::Report::SPLIT;
   facts.nearly_full = report_.nearly_full();
+  facts.is_full = report_.is_full();
   for (const jobs::link::Backlog& backlog : report_.tenants()) {
     const auto tenant = calls_.tenants().find(static_cast<std::uint16_t>(backlog.tenant()));
     if (tenant == calls_.tenants().end() || tenant->second.previous_token_key.empty()) continue;
@@ -86,10 +99,13 @@ health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {
     if (open != backlog.open_by_key().end())
       facts.with_previous_key[tenant->second.name] = open->second;
   }
+  std::map<calls::ServiceKey, std::string> obstacles;
+  for (const jobs::link::Backlog& backlog : report_.destinations())
+    if (backlog.stalled()) obstacles[job_monitor::service_of(backlog)] = backlog.obstacle();
   for (const auto& [key, backlog] : backlogs_.services) {
     if (!served_ns_.contains(key.tenant)) continue;
-    facts.services.push_back(
-        {key.tenant, key.name, backlog.failed(), backlog.stalled() ? backlog.waiting() : 0});
+    facts.services.push_back({key.tenant, key.name, backlog.failed(),
+                              backlog.stalled() ? backlog.waiting() : 0, obstacles[key]});
   }
   return facts;
 }

@@ -15,6 +15,7 @@
 #include "config/change/history.hpp"
 #include "config/gateway.hpp"
 #include "config/os/file_error.hpp"
+#include "config/os/job_databases.hpp"
 #include "config/os/read_file.hpp"
 #include "config/os/store_mark.hpp"
 #include "controlplane/cli/config/this_router.hpp"
@@ -196,7 +197,8 @@ class Collector {
   // The list refers to the descriptors in `opened`.
   void add_jobs(const std::string& file, const config::Config& config, JobsFiles& opened) {
     // The default directory may belong to another router on this machine.
-    const bool is_ours = file == config::kDefaultPath ||
+    const auto used = config::read_job_databases(config.router.state_dir);
+    const bool is_ours = file == config::kDefaultPath || (used && !used->empty()) ||
                          config.jobs.directory != config::Jobs().directory ||
                          std::ranges::any_of(config.tenants, &config::Tenant::jobs);
     if (!status_ || !is_ours) return;
@@ -312,6 +314,30 @@ std::string saved_text(const Context& c, const std::string& path, const BackupLi
       count(Role::kJobs) != 0 ? jobs : "");
 }
 
+// The reply is empty if the control plane is stopped, or is of release 0.5.0.
+Result<api::JobStorageReply> job_storage(Context& c, bool is_running) {
+  if (!is_running) return api::JobStorageReply();
+  auto used = c.client.call(api::JobStorageRequest());
+  if (!used && used.error().code() == ErrorCode::kUnsupported) return api::JobStorageReply();
+  return used;
+}
+
+// The daemon keeps its database until it is restarted, whatever the configuration says.
+Status check_jobs_are_in_place(const api::JobStorageReply& used, const config::Jobs& configured) {
+  std::error_code error;
+  if (used.directory().empty() ||
+      (fs::equivalent(used.directory(), configured.directory, error) &&
+       used.database_file().empty() == configured.database_file.empty()))
+    return {};
+  return fail(
+      ErrorCode::kUnavailable,
+      fmt::format("sluice-jobs still uses {} with {}, so the backup would lack its jobs; undo "
+                  "the change of jobs.directory or jobs.database-file, or stop sluice-jobs, "
+                  "move its files and start it again",
+                  printable(used.directory()),
+                  used.database_file().empty() ? "SQLite" : "PostgreSQL"));
+}
+
 // The list names files in `scratch` and `jobs`. `path`: of the backup; empty for a pipe.
 Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scratch>& scratch,
                            JobsFiles& jobs) {
@@ -345,7 +371,12 @@ Result<BackupList> collect(Context& c, const fs::path& path, std::optional<Scrat
     collector.add_configuration(file, *config);
   }
   if (scratch) collector.add_folder(Role::kStore, scratch->store());
+  const auto storage = job_storage(c, router->is_running);
+  if (!storage) return fail(storage.error(), "no backup was written");
+  if (auto ok = check_jobs_are_in_place(*storage, config->jobs); !ok)
+    return fail(ok.error(), "no backup was written");
   collector.add_jobs(file, *config, jobs);
+  warn_of_missing_jobs(*config, storage->served_elsewhere(), jobs);
   auto files = collector.take();
   if (!files) return std::unexpected(files.error());
   return BackupList{.router = config->router.name,
@@ -379,7 +410,8 @@ Outcome back_up(Context& c) {
   progress.end();
   if (!bytes)
     return fail(bytes.error(), stream ? "the backup is incomplete" : "no backup was written");
-  const auto warnings = start_problems(*list, nullptr);
+  auto warnings = start_problems(*list, nullptr);
+  warnings.insert(warnings.end(), jobs.warnings.begin(), jobs.warnings.end());
   const auto text = saved_text(c, stream ? stream->name() : path.string(), *list, *bytes, warnings);
   const bool may_speak = !stream || !stream->is_same_as(STDERR_FILENO);  // as after 2>&1
   if (!stream || !stream->is_same_as(STDOUT_FILENO)) {

@@ -9,6 +9,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include "controlplane/jobs/broker/service.hpp"
 #include "controlplane/jobs/broker/sweeper.hpp"
 #include "controlplane/jobs/store/database.hpp"
@@ -27,10 +28,17 @@ class Broker {
   struct Leadership {
     // `is_restored` means that the database was restored from a backup.
     Leadership(Broker& broker, bool is_restored);
+    bool has_loaded() const noexcept { return pauses.has_loaded() && sweeper.has_loaded(); }
+    // Works like Sweeper::delete_tenant(), and also deletes the tenant's pauses.
+    void delete_tenant(std::uint16_t tenant, const Sweeper::OnDeleted& on_done,
+                       Sweeper::OnDeleted on_incomplete);
 
     Ledger ledger;
     Scheduler scheduler;
-    JobService service{ledger, scheduler};
+    StatusWriter status{ledger, scheduler};
+    Listing listing{ledger, status};
+    Pauses pauses{ledger, scheduler};
+    JobService service{ledger, scheduler, status, listing, pauses};
     Sweeper sweeper;
   };
 
@@ -45,6 +53,8 @@ class Broker {
   // Carries out a client's request, or rejects it if this daemon is not active or the database has
   // an error. Calls `on_reply` exactly once, now or later.
   void handle(agentlib::MessagePtr message, OnReply on_reply);
+  // Works like handle(), for JobService::view().
+  void view(std::uint16_t tenant, std::string_view request, VisibleTexts visible, OnReply on_reply);
   // Runs expired timers, starts attempts, and returns the next database task if one is needed. It
   // returns no further task until the previous one has finished.
   std::optional<Task> advance();
@@ -64,19 +74,42 @@ class Broker {
   bool is_leader() const noexcept { return leadership_ != nullptr; }
   // Returns null unless this daemon is the leader, and has loaded its jobs.
   Leadership* active() const noexcept {
-    return leadership_ && leadership_->sweeper.has_loaded() ? leadership_.get() : nullptr;
+    return leadership_ && leadership_->has_loaded() ? leadership_.get() : nullptr;
   }
   // The id is empty until the database has been read for the first time.
   const std::string& database_id() const noexcept { return database_id_; }
   // Returns the database's latest error, until the database works again.
   const std::optional<Error>& error() const noexcept { return error_; }
-  // Returns whether the database has had an error for at least kOutageMs.
+  // Returns whether the database has had an error for longer than one failed batch can explain.
   bool is_failing() const noexcept {
-    return error_ && clock_.steady_ms() >= error_since_ms_ + kOutageMs;
+    return error_ && clock_.steady_ms() >= error_since_ms_ + kOutageMs + 3000;
   }
+  // Returns the database's error if it works in general, but keeps failing for some jobs, or "".
+  std::string blockage() const {
+    if (!leadership_) return "";
+    std::string text = leadership_->ledger.database_queue().blockage();
+    if (text.empty() && leadership_->pauses.is_damaged())
+      text = "stored pauses are damaged, so their jobs run; pause the destinations again";
+    return text;
+  }
+  // Returns whether blockage() affects all jobs, because they cannot be loaded or stored.
+  bool blocks_all() const noexcept {
+    return active() == nullptr || leadership_->ledger.database_queue().stores_nothing();
+  }
+  // Returns how many committed transactions the database has lost, for a day after the latest loss.
+  std::int64_t lost_transactions() const noexcept {
+    return clock_.steady_ms() < lost_ms_ + 86'400'000 ? lost_transactions_ : 0;
+  }
+  // Only the thread that runs a task may call this, between the task's `work` and its `finish`.
+  std::int64_t reusable_mb() { return database_.reusable_bytes() >> 20; }
 
  private:
   static constexpr std::int64_t kOutageMs = 5000;
+
+  struct FailedBatch {
+    Error error;
+    std::int64_t took_ms = 0;
+  };
 
   // Makes a task that runs `work`, and then records its error or passes its result to `on_success`.
   template <class Work, class OnSuccess>
@@ -84,6 +117,8 @@ class Broker {
   // Chooses between acquiring the database, reading and committing. With `resigns`, it commits the
   // remaining changes and then releases the database.
   std::optional<Task> next_task(bool resigns);
+  // Makes the task that reconnects after a failed batch, and tells the queue what became of it.
+  Task recovery_task(const FailedBatch& batch);
   // Returns when a task is due even without new reads and changes.
   std::int64_t next_task_ms() const noexcept;
   // Records a database error that began at `since_ms`, and rejects all pending requests.
@@ -100,15 +135,14 @@ class Broker {
   std::unique_ptr<Leadership> leadership_;
   std::string database_id_;
   std::optional<Error> error_;
+  std::optional<FailedBatch> failed_batch_;  // The outcome of this batch is not known yet.
+  std::int64_t lost_transactions_ = 0;
   // These times are on the monotonic clock.
   std::int64_t error_since_ms_ = 0;
   std::int64_t task_ms_ = 0;         // The latest task began at this time.
-  std::int64_t commit_ms_ = 0;       // The latest commit began at this time.
+  std::int64_t lost_ms_ = 0;         // The latest loss of transactions was found at this time.
   std::int64_t stop_ms_ = kNeverMs;  // The grace period of stop() ends at this time.
   bool has_task_ = false;            // A task has been handed out and has not finished.
-  bool is_connected_ = false;        // The latest task has succeeded.
-  bool has_read_last_ = false;       // The latest batch was a read, so a commit has priority.
-  bool has_failed_read_ = false;     // The latest read failed, so a commit does not clear `error_`.
   bool is_eligible_ = true;
 };
 

@@ -1,9 +1,16 @@
 #include "controlplane/jobs/broker/scheduler.hpp"
 
 #include <algorithm>
+#include "controlplane/jobs/broker/history.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::jobs {
+
+Scheduler::Scheduler(Ledger& ledger, WorkerTransport& transport, std::uint64_t seed)
+    : ledger_(ledger), transport_(transport), random_(seed) {
+  ledger.database_queue().observe_discards(
+      [this](const DatabaseQueue::Discarded& discarded) { fail_unstored(discarded); });
+}
 
 Scheduler::~Scheduler() {
   for (const auto& [token, attempt] : attempts_)
@@ -12,9 +19,11 @@ Scheduler::~Scheduler() {
 
 void Scheduler::add(const LaneKey& lane, Header header, const Terms& terms,
                     std::optional<std::string_view> payload) {
+  const auto [entry, is_new] = lanes_.try_emplace(lane, lane);
+  if (is_new) entry->second.is_paused = is_paused_(lane);
   OpenJob& job = jobs_[header.id];
   job = {.header = header,
-         .lane = &lanes_.try_emplace(lane, lane).first->second,
+         .lane = &entry->second,
          .priority = static_cast<std::uint8_t>(terms.priority())};
   use_pass(job, terms);
   // A job behind a long backlog would occupy the cache for too long.
@@ -89,12 +98,32 @@ void Scheduler::forget(OpenJob& job) {
 }
 
 void Scheduler::fail(OpenJob& job, Failure failure) {
-  // An attempt that was interrupted by a restart leaves no record, so any job may have run.
+  // An attempt that was interrupted by a restart may leave no record, so any job may have run.
   failure.delivered =
       job.header.state == State::kRunning ? SLUICE_DELIVERED : SLUICE_MAYBE_DELIVERED;
-  if (job.header.state == State::kRunning) ++job.header.attempts;
-  ledger_.fail(job.lane->key, job.header, failure);
+  const bool was_running = job.header.state == State::kRunning;
+  if (was_running) ++job.header.attempts;
+  ledger_.fail(job.lane->key, job.header, failure,
+               was_running ? &record_attempt(*job.body, now_ms(), &failure) : nullptr);
   forget(job);
+}
+
+void Scheduler::fail_unstored(const DatabaseQueue::Discarded& discarded) {
+  const std::string part = discarded.kind == Kind::kResult ? "result" : "checkpoint";
+  const Failure failure{.reason = discarded.is_cancelled ? SLUICE_CANCELLED : SLUICE_SYSTEM,
+                        .delivered = SLUICE_DELIVERED,
+                        .text = discarded.is_cancelled
+                                    ? "the job was cancelled"
+                                    : "the database could not store the job's " + part};
+  auto terms = ledger_.terms_of({discarded.latest, discarded.lane, {.terms = discarded.terms}});
+  if (terms && discarded.latest.state == State::kDone && !terms->history().empty())
+    record_error(*terms->mutable_history()->rbegin(), failure);
+  if (OpenJob* job = find(discarded.latest.id)) {
+    if (job->header.state == State::kRunning)
+      terms = record_attempt(*job->body, now_ms(), &failure);
+    forget(*job);
+  }
+  ledger_.revert(discarded, failure, terms ? &*terms : nullptr);
 }
 
 void Scheduler::erase(const JobRow& row, DatabaseQueue::OnCommit on_commit) {
@@ -106,6 +135,51 @@ void Scheduler::erase(const JobRow& row, DatabaseQueue::OnCommit on_commit) {
 void Scheduler::deny(const std::string& claims, const std::string& why) {
   const auto pass = passes_.find(claims);
   if (pass != passes_.end() && std::exchange(pass->second.denial, why).empty()) has_denials_ = true;
+}
+
+void Scheduler::pause_lanes(std::function<bool(const LaneKey&)> is_paused) {
+  is_paused_ = std::move(is_paused);
+  for (auto& [key, lane] : lanes_) {
+    lane.is_paused = is_paused_(key);
+    if (!lane.is_paused) continue;
+    for (OpenJob* job : std::vector(lane.offers()))
+      withdraw(*job);
+  }
+  wake();
+}
+
+std::string Scheduler::obstacle_of(const OpenJob& job) const {
+  if (job.header.state == State::kRunning) return {};
+  // If the next read is due but has not begun, something else holds the job back.
+  if (job.is_blocked && (job.token != 0 || job.header.due_ms > now_ms()))
+    return "the database cannot read or change this job";
+  if (job.header.due_ms > now_ms()) return "it is not due yet";
+  if (!job.lane->is_paused && job.token == 0 && job.is_suspect() && !job.lane->admits_suspect())
+    return "it has lost two workers, and waits for other jobs that may have crashed them";
+  return obstacle_of(*job.lane);
+}
+
+std::string Scheduler::obstacle_of(const JobLane& lane) const {
+  if (lane.is_paused) return "its destination is paused";
+  if (const std::string_view limit = ledger_.usage().limit_on_results(lane.key); !limit.empty())
+    return std::string(limit);
+  if (ledger_.database_queue().is_congested()) return "the database is overloaded";
+  if (!lane.obstacle.empty()) return lane.obstacle;
+  if (lane.health.avoids_any(now_ms())) return "a replica that keeps failing is being avoided";
+  const auto is_busy = [this](const OpenJob* job) {
+    return attempts_.at(job->token).busy_at.has_value();
+  };
+  return std::ranges::any_of(lane.offers(), is_busy) ? "its replicas are busy"
+                                                     : "it is waiting for its turn";
+}
+
+bool Scheduler::is_stalled(const JobLane& lane) const {
+  constexpr std::int64_t kStalledMs = 300'000;
+  // A pause or long attempts explain a wait, but the pause may be forgotten, or the handlers hang.
+  constexpr std::int64_t kExplainedMs = 3'600'000;
+  if (lane.is_paused) return lane.oldest_due_ms() <= now_ms() - kExplainedMs;
+  const bool is_working = !lane.workers().empty() && lane.obstacle.empty();
+  return lane.waiting_since_ms <= now_ms() - (is_working ? kExplainedMs : kStalledMs);
 }
 
 void Scheduler::on_timer(OpenJob& job) {
@@ -126,7 +200,7 @@ void Scheduler::on_timer(OpenJob& job) {
     return fail(
         job, {.reason = SLUICE_DENIED,
               .text = "the submitter's pass expired at " + agent::pass_date_text(pass.expires_s)});
-  const std::string& obstacle = job.lane->obstacle;
+  const std::string obstacle = obstacle_of(job);
   fail(job, {.reason = SLUICE_TIMEOUT,
              .text = "the job's lifetime has expired" + (obstacle.empty() ? "" : "; " + obstacle)});
 }
@@ -157,17 +231,26 @@ void Scheduler::review() {
   }
   const bool lacks_memory = std::exchange(lacks_memory_, false);
   // An idle lane stays until now, so that it keeps its window between bursts.
-  std::erase_if(
-      lanes_, [](const auto& entry) { return entry.second.jobs == 0 && !entry.second.is_queued; });
+  std::erase_if(lanes_, [](const auto& entry) {
+    const JobLane& lane = entry.second;
+    return lane.jobs == 0 && !lane.is_queued && !lane.health.has_failures();
+  });
+  std::vector<JobLane*> due;
   for (auto& [key, lane] : lanes_) {
-    if (lane.oldest_due_ms() == kNeverMs) {
-      lane.missing_since_ms = kNeverMs;
-      continue;
-    }
-    enqueue(lane);
+    for (const auto& [worker, attempts] : lane.workers())
+      lane.health.seen(worker, now_ms());
+    lane.health.forget_absent(now_ms());
+    const bool is_due = !lane.is_paused && lane.oldest_due_ms() != kNeverMs;
+    lane.waiting_since_ms = is_due ? std::min(lane.waiting_since_ms, now_ms()) : kNeverMs;
+    if (is_due) due.push_back(&lane);
+  }
+  // Offers to busy replicas must not keep the memory from lanes that could make progress. They are
+  // withdrawn, and the lanes that have waited longest go first.
+  if (lacks_memory) std::ranges::stable_sort(due, {}, &JobLane::offered_ms);
+  for (JobLane* lane : due) {
+    enqueue(*lane);
     if (!lacks_memory) continue;
-    // Offers to busy replicas must not keep the memory from lanes that could make progress.
-    for (OpenJob* job : std::vector(lane.offers()))
+    for (OpenJob* job : std::vector(lane->offers()))
       if (attempts_.at(job->token).busy_at) withdraw(*job);
   }
 }
@@ -185,15 +268,15 @@ void Scheduler::start_attempts() {
     JobLane& lane = *tenant->lanes.front();
     tenant->lanes.pop_front();
     lane.is_queued = false;
-    OpenJob* job = now_ms() >= lane.paused_until_ms ? lane.next() : nullptr;
+    OpenJob* job = !lane.is_paused && now_ms() >= lane.backoff_until_ms ? lane.next() : nullptr;
     if (job == nullptr || job->timer_ms <= now_ms()) continue;  // The job is about to expire.
-    if (!ledger_.usage().has_room_for_results(lane.key)) {
-      lane.obstacle = "there was no space for its result";
+    if (const std::string_view limit = ledger_.usage().limit_on_results(lane.key); !limit.empty()) {
+      lane.obstacle = limit;
     } else if (!transport_.has_replica(lane.key)) {
-      lane.missing_since_ms = std::min(lane.missing_since_ms, now_ms());
-      lane.obstacle = "its destination had no replica";
+      lane.obstacle = "its destination has no replica";
     } else if (attempt_bytes_ + tenant->attempt_bytes / 4 + memory_of(*job) > kMaxAttemptBytes) {
       lacks_memory_ = true;  // One tenant can take 80 % of the memory that the others leave.
+      lane.obstacle = "other attempts fill the memory of sluice-jobs";
     } else {
       begin_attempt(*job);
       enqueue(lane);

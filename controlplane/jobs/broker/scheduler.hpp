@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <deque>
 #include <expected>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -21,8 +22,7 @@ namespace sluice::jobs {
 
 class Scheduler {
  public:
-  Scheduler(Ledger& ledger, WorkerTransport& transport, std::uint64_t seed)
-      : ledger_(ledger), transport_(transport), random_(seed) {}
+  Scheduler(Ledger& ledger, WorkerTransport& transport, std::uint64_t seed);
   ~Scheduler();
   Scheduler(const Scheduler&) = delete;
   Scheduler& operator=(const Scheduler&) = delete;
@@ -40,6 +40,16 @@ class Scheduler {
   void erase(const JobRow& row, DatabaseQueue::OnCommit on_commit = {});
   // Fails the jobs that were submitted with these claims.
   void deny(const std::string& claims, const std::string& why);
+  // Pauses the present and future lanes that `is_paused` selects, and resumes all others. Running
+  // attempts continue. Call this again whenever the selection changes.
+  void pause_lanes(std::function<bool(const LaneKey&)> is_paused);
+  // Explains why the job waits, as in "its replicas are busy". The text is empty if the job runs.
+  std::string obstacle_of(const OpenJob& job) const;
+  // Explains why the lane's due jobs wait.
+  std::string obstacle_of(const JobLane& lane) const;
+  // Returns whether the lane's due jobs have made no progress for five minutes, or for an hour
+  // if the lane is paused or only waits for its own long attempts.
+  bool is_stalled(const JobLane& lane) const;
   // Runs up to 2,000 expired timers, and the periodic review. With `starts_attempts`, also offers
   // due jobs to workers. Timers and offers wait while the database queue is congested.
   void advance(bool starts_attempts);
@@ -55,6 +65,8 @@ class Scheduler {
   void accepted(std::uint64_t token);
   void busy(std::uint64_t token);
   void finished(std::uint64_t token, std::expected<StoredResult, Failure> outcome);
+  // Works like accepted(), and frees the payload, which the transport will not read again.
+  void delivered(std::uint64_t token);
   // Returns the job if the request comes from the worker of its current attempt. The attempt then
   // counts as accepted. Otherwise, it returns null.
   OpenJob* find_running(const Id& id, std::uint64_t token, const agentlib::Message& request);
@@ -62,6 +74,7 @@ class Scheduler {
   // higher than the attempt's last number.
   void save(OpenJob& job, std::string_view checkpoint, std::uint64_t number,
             DatabaseQueue::OnCommit on_commit);
+  void set_retry_delay(OpenJob& job, std::int64_t delay_ms, DatabaseQueue::OnCommit on_commit);
   // Withdraws the offers, and with `also_running` all attempts, without counting them against their
   // jobs. Returns whether no attempt is left.
   bool interrupt(bool also_running);
@@ -69,12 +82,15 @@ class Scheduler {
  private:
   static constexpr std::int64_t kMaxAttemptBytes = 256 << 20;
   static constexpr std::int64_t kMaxCacheBytes = 32 << 20;
+  static constexpr std::int64_t kBodyBytes =
+      4096;  // A body without its payload is about this large.
 
   struct Attempt {
     OpenJob* job = nullptr;
     // This was the job's expiry when the attempt began. renew() does not extend it.
     std::int64_t ends_ms = 0;
     std::uint64_t last_save = 0;  // This is the highest checkpoint number so far.
+    std::int64_t bytes = 0;       // The attempt counts this much towards kMaxAttemptBytes.
     bool is_accepted = false;
     std::optional<Replica> busy_at;  // This replica was the last to report that it is busy.
   };
@@ -84,7 +100,7 @@ class Scheduler {
   };
 
   static std::int64_t memory_of(const OpenJob& job) noexcept {
-    return job.header.data_bytes + std::int64_t{4096};
+    return job.header.data_bytes + kBodyBytes;
   }
   std::int64_t now_ms() const noexcept { return ledger_.clock().now_ms(); }
   // Links the job to the pass in `terms`, and lets the job expire no later than that pass.
@@ -104,6 +120,8 @@ class Scheduler {
   void enqueue(JobLane& lane);
   // Removes the job from memory and cancels its attempt, without changing the database.
   void forget(OpenJob& job);
+  // Ends a job whose data the database could not store, and keeps its attempts in the history.
+  void fail_unstored(const DatabaseQueue::Discarded& discarded);
   // Applies denials, removes empty lanes, and queues the lanes with due jobs. It runs at least
   // every 500 ms.
   void review();
@@ -111,6 +129,7 @@ class Scheduler {
 
   // Assigns a token, reads the job's body unless it is cached, and calls send().
   void begin_attempt(OpenJob& job);
+  void set_memory(Attempt& attempt, std::int64_t bytes);
   // Hands the job's attempt to the transport.
   void send(OpenJob& job);
   void end_attempt(OpenJob& job);
@@ -118,6 +137,9 @@ class Scheduler {
   void withdraw(OpenJob& job);
   // Ends the job's attempt without counting it, and lets the job wait again.
   void requeue(OpenJob& job);
+  // Counts a failure against the attempt's replica, and avoids a replica that keeps failing.
+  // Returns whether the replica is avoided.
+  bool blame_replica(OpenJob& job, const Failure& failure);
   // Ends and counts a failed attempt. The job is retried after a backoff, or fails permanently.
   void count_failure(OpenJob& job, const Failure& failure);
 
@@ -129,6 +151,7 @@ class Scheduler {
   std::map<LaneKey, JobLane> lanes_;
   std::map<std::uint16_t, Tenant> tenants_;
   Passes passes_;
+  std::function<bool(const LaneKey&)> is_paused_ = [](const LaneKey&) { return false; };
   std::unordered_map<std::uint64_t, Attempt> attempts_;  // The key is the token.
   std::int64_t attempt_bytes_ = 0;  // The jobs with an attempt occupy this much memory.
   std::int64_t cache_bytes_ = 0;  // The bodies of jobs without an attempt occupy this much memory.

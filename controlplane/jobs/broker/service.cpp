@@ -1,16 +1,15 @@
 #include "controlplane/jobs/broker/service.hpp"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <algorithm>
 #include "config/jobs.hpp"
-#include "controlplane/jobs/store/tables.hpp"
+#include "controlplane/jobs/broker/history.hpp"
 #include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::jobs {
 namespace {
-
-constexpr std::size_t kExchangeBytes = 1024;
 
 bool is_operator(const LaneKey& caller) noexcept {
   return caller.service == kOperatorService;
@@ -45,8 +44,9 @@ const char* denial_of(const agentlib::PeerIdentity* caller) {
 
 }  // namespace
 
-JobService::JobService(Ledger& ledger, Scheduler& scheduler)
-    : ledger_(ledger), scheduler_(scheduler) {
+JobService::JobService(Ledger& ledger, Scheduler& scheduler, const StatusWriter& status,
+                       Listing& listing, Pauses& pauses)
+    : ledger_(ledger), scheduler_(scheduler), status_(status), listing_(listing), pauses_(pauses) {
   ledger.observe_ends([this](const Id& id) {
     for (auto next = waiters_.lower_bound({id, 0}); next != waiters_.end() && next->first == id;)
       end_wait((next++)->second);
@@ -54,7 +54,6 @@ JobService::JobService(Ledger& ledger, Scheduler& scheduler)
 }
 
 void JobService::handle(agentlib::MessagePtr message, OnReply on_reply) {
-  constexpr std::size_t kMaxTenantBytes = 64 << 20;
   auto request = parse_request({static_cast<const char*>(message->data), message->size});
   if ((message->flags & SLUICE_PART) != 0)
     request = std::unexpected(Rejection{Code::kInvalid, "a job cannot be streamed in chunks"});
@@ -64,26 +63,55 @@ void JobService::handle(agentlib::MessagePtr message, OnReply on_reply) {
   LaneKey lane;
   if (message->caller)
     lane = {message->caller->claims().tenant, message->caller->claims().service, request->to};
-  if (held_bytes_[lane.tenant] > kMaxTenantBytes || !ledger_.database_queue().accepts_requests())
+  if (Exchange* exchange = admit({.message = std::move(message),
+                                  .request = std::move(*request),
+                                  .on_reply = std::move(on_reply),
+                                  .lane = std::move(lane)}))
+    begin(*exchange);
+}
+
+void JobService::view(std::uint16_t tenant, JobRequest request, VisibleTexts visible,
+                      OnReply on_reply) {
+  constexpr std::int64_t kMaxViewed = 20;  // The reply must fit into one packet of the link.
+  const bool is_list = request.operation == JobRequest::kList;
+  if (!is_list && request.operation != JobRequest::kStatus)
     return on_reply(
+        std::unexpected(Rejection{Code::kInvalid, "only 'status' and 'list' are read-only"}));
+  request.limit = std::min(request.limit, kMaxViewed);
+  LaneKey lane{tenant, std::string(kOperatorService), request.to};
+  if (const Exchange* exchange = admit({.request = std::move(request),
+                                        .on_reply = std::move(on_reply),
+                                        .lane = std::move(lane),
+                                        .view = visible}))
+    is_list ? list(*exchange) : look_up(*exchange, &JobService::show);
+}
+
+JobService::Exchange* JobService::admit(Exchange exchange) {
+  constexpr std::size_t kMaxTenantBytes = 64 << 20;
+  std::size_t& held_bytes = held_bytes_[exchange.lane.tenant];
+  if (held_bytes > kMaxTenantBytes || !ledger_.database_queue().accepts_requests()) {
+    exchange.on_reply(
         std::unexpected(Rejection{Code::kResend, "the database of jobs is overloaded"}));
-  held_bytes_[lane.tenant] += kExchangeBytes + message->size;
-  const std::uint64_t number = ++last_number_;
-  begin(exchanges_[number] = {number, std::move(message), std::move(*request), std::move(on_reply),
-                              std::move(lane)});
+    return nullptr;
+  }
+  held_bytes += exchange.bytes();
+  exchange.number = ++last_number_;
+  return &exchanges_.emplace(last_number_, std::move(exchange)).first->second;
 }
 
 void JobService::begin(Exchange& exchange) {
   JobRequest& request = exchange.request;
-  if (request.operation == JobRequest::kLoad || request.operation == JobRequest::kSave) {
+  if (request.is_from_worker()) {
     OpenJob* job = scheduler_.find_running(request.id, request.token, *exchange.message);
     if (job == nullptr)
       return reject(exchange, Code::kConflict,
                     "this attempt of the job has ended, or belongs to another worker");
     if (request.operation == JobRequest::kLoad)
       return look_up(exchange, &JobService::load_checkpoint, Kind::kCheckpoint);
-    return scheduler_.save(*job, request.bytes, request.number,
-                           [this, number = exchange.number] { reply(number, "\n"); });
+    const auto confirm = [this, number = exchange.number] { reply(number, "\n"); };
+    if (request.operation == JobRequest::kRetryDelay)
+      return scheduler_.set_retry_delay(*job, request.delay_ms, confirm);
+    return scheduler_.save(*job, request.bytes, request.number, confirm);
   }
   if (const char* denial = denial_of(exchange.message->caller.get()))
     return reject(exchange, Code::kDenied, denial);
@@ -106,6 +134,11 @@ void JobService::begin(Exchange& exchange) {
       return look_up(exchange, &JobService::erase);
     case JobRequest::kList:
       return list(exchange);
+    case JobRequest::kPayload:
+      return look_up(exchange, &JobService::read_payload, Kind::kPayload);
+    case JobRequest::kPause:
+    case JobRequest::kResume:
+      return pause_or_resume(exchange);
     default:
       return look_up(exchange, &JobService::show);
   }
@@ -115,7 +148,7 @@ void JobService::reply(std::uint64_t number, const Reply& answer) {
   const auto entry = exchanges_.extract(number);
   if (entry.empty()) return;
   const Exchange& exchange = entry.mapped();
-  held_bytes_[exchange.lane.tenant] -= kExchangeBytes + exchange.message->size;
+  held_bytes_[exchange.lane.tenant] -= exchange.bytes();
   exchange.on_reply(answer);
 }
 
@@ -132,11 +165,35 @@ void JobService::reject_all(const Rejection& rejection) {
     reply(exchanges_.begin()->first, std::unexpected(rejection));
 }
 
+// A discarded checkpoint is never committed, so nothing else would end its exchange.
+void JobService::reject_saves(const Id& id) {
+  for (auto next = exchanges_.begin(); next != exchanges_.end();) {
+    const Exchange& exchange = (next++)->second;
+    if (exchange.request.operation == JobRequest::kSave && exchange.request.id == id)
+      reject(exchange, Code::kConflict, "this attempt of the job has ended");
+  }
+}
+
 void JobService::look_up(const Exchange& exchange, Step step, std::optional<Kind> data) {
   ledger_.database_queue().find(
-      {exchange.request.id, data}, [this, step, number = exchange.number](JobRow* row) {
+      {exchange.request.id, data},
+      [this, step, number = exchange.number](JobRow* row) {
         if (const auto open = exchanges_.find(number); open != exchanges_.end())
           (this->*step)(open->second, row);
+      },
+      [this, step, number = exchange.number](const LaneKey* lane) {
+        const auto open = exchanges_.find(number);
+        if (open == exchanges_.end()) return;
+        const JobRequest& request = open->second.request;
+        if (lane == nullptr ||
+            (request.operation != JobRequest::kCancel && request.operation != JobRequest::kDelete))
+          return reject(
+              open->second, Code::kStoreFailing,
+              "the database of jobs is unavailable for this job; 'sluice status' shows the cause");
+        if (!authorize(open->second, *lane)) return;
+        ledger_.database_queue().discard(request.id, true);
+        reject_saves(request.id);
+        look_up(open->second, step);
       });
 }
 
@@ -160,29 +217,6 @@ bool JobService::authorize(const Exchange& exchange, const LaneKey& job) {
   return false;
 }
 
-LineWriter JobService::status_of(const JobRow& row) {
-  const OpenJob* open = row.header.is_open() ? scheduler_.find(row.header.id) : nullptr;
-  const Header& job = open != nullptr ? open->header : row.header;
-  LineWriter line;
-  line.add("id", to_string(job.id)).add("state", kStateNames[std::to_underlying(job.state)]);
-  line.add("to", row.lane.destination).add("service", row.lane.service);
-  line.add("attempt", job.attempts + (job.state == State::kRunning ? 1U : 0U));
-  if (job.state == State::kWaiting) line.add_seconds("due", ledger_.clock().to_unix_ms(job.due_ms));
-  if (open != nullptr) line.add_seconds("ends", ledger_.clock().to_unix_ms(open->ends_ms));
-  if (job.state == State::kDone) return line;
-  if (const auto error = ledger_.error_of(row)) {
-    line.add("error", error->text())
-        .add("reason", error->reason())
-        .add("code", error->code())
-        .add("delivered", error->delivered());
-  } else if (!job.is_open()) {
-    line.add("error", damage_failure().text)
-        .add("reason", SLUICE_SYSTEM)
-        .add("delivered", SLUICE_MAYBE_DELIVERED);
-  }
-  return line;
-}
-
 DatabaseQueue::OnCommit JobService::schedule_on_commit(const Exchange& exchange, const JobRow& row,
                                                        const Terms& terms) {
   return [this, number = exchange.number, row, terms] {
@@ -196,13 +230,18 @@ DatabaseQueue::OnCommit JobService::schedule_on_commit(const Exchange& exchange,
 }
 
 std::string JobService::confirmation_of(const JobRow& row, const Terms& terms) {
-  LineWriter line = status_of(row);
+  StatusLine line = status_.brief(row);
   if (const OpenJob* job = scheduler_.find(row.header.id);
       job != nullptr && job->ends_ms < terms.ends_ms()) {
     line.add("warning",
              fmt::format("the pass expires at {}, before the job's lifetime, and the job fails "
                          "then if it has not finished; renew the pass, or set a shorter lifetime",
                          agent::pass_date_text(job->pass->second.expires_s)));
+  } else if (row.header.state >= State::kFailed) {
+    line.add("warning", fmt::format("this key belongs to the {} job {}, so nothing will run; retry "
+                                    "that job, or use another key",
+                                    kStateNames[std::to_underlying(row.header.state)],
+                                    to_string(row.header.id)));
   }
   return line.finish();
 }
@@ -230,6 +269,9 @@ void JobService::submit(Exchange& exchange, JobRow* row) {
   if (std::string limit = ledger_.usage().exceeded(exchange.lane, job.bytes()); !limit.empty())
     return reject(exchange, Code::kLimit, std::move(limit));
   terms.set_claims(stored_claims(claims));
+  terms.set_key(request.key);
+  terms.set_submitted_ms(ledger_.clock().now_ms());
+  terms.set_payload_bytes(job.data_bytes);
   terms.set_ends_ms(job.due_ms + terms.lifetime_ms());
   if (const auto& trace = exchange.message->trace) {
     terms.set_traceparent(traceparent_chars(*trace).data());
@@ -244,17 +286,22 @@ void JobService::show(Exchange& exchange, JobRow* row) {
   if (row == nullptr) return reject_unknown(exchange);
   if (!authorize(exchange, row->lane)) return;
   if (exchange.request.operation == JobRequest::kResult && row->header.state == State::kDone) {
-    if (const auto result = ledger_.result_of(*row))
-      return reply(exchange.number, status_of(*row)
-                                        .add("type", result->type())
-                                        .add("from", result->from())
-                                        .finish(result->data()));
+    if (const auto result = ledger_.result_of(*row)) {
+      StatusLine line = status_.brief(*row);
+      line.add("type", result->type()).add("from", result->from());
+      if (!result->chunks().empty()) line.add("chunks", result->chunks());
+      return reply(exchange.number, line.finish(result->data()));
+    }
     ledger_.fail(row->lane, row->header, damage_failure());
     return look_up(exchange, &JobService::show, Kind::kResult);
   }
   if (exchange.request.operation == JobRequest::kRetry)
     return reply(exchange.number, confirmation_of(*row, ledger_.terms_of(*row).value_or(Terms())));
-  reply(exchange.number, status_of(*row).finish());
+  if (exchange.request.operation != JobRequest::kStatus)
+    return reply(exchange.number, status_.brief(*row).finish());
+  const Terms terms = ledger_.terms_of(*row).value_or(Terms());
+  reply(exchange.number, status_.detailed(*row, terms, exchange.view)
+                             .finish(status_.history(*row, terms, exchange.view)));
 }
 
 void JobService::await_end(Exchange& exchange) {
@@ -326,7 +373,9 @@ void JobService::retry(Exchange& exchange, JobRow* row) {
   Header next = row->header;
   next.state = State::kWaiting;
   next.attempts = 0;
-  next.due_ms = ledger_.clock().now_ms();
+  next.losses = 0;
+  next.due_ms =
+      std::max(ledger_.clock().now_ms(), keeps_due_time(row->header, *terms) ? next.due_ms : 0);
   next.delete_ms = 0;
   terms->set_ends_ms(next.due_ms + terms->lifetime_ms());
   if (!is_operator(exchange.lane))
@@ -351,24 +400,64 @@ void JobService::load_checkpoint(Exchange& exchange, JobRow* row) {
   reject(exchange, Code::kConflict, "the job's checkpoint is damaged or has been deleted");
 }
 
+void JobService::read_payload(Exchange& exchange, JobRow* row) {
+  if (is_operator(exchange.lane))
+    return reject(exchange, Code::kDenied, "only the submitting service can read a job's payload");
+  if (row == nullptr) return reject_unknown(exchange);
+  if (!authorize(exchange, row->lane)) return;
+  if (row->header.state == State::kDone)
+    return reject(exchange, Code::kConflict,
+                  "the job is done, and its result has replaced its payload");
+  const auto terms = ledger_.terms_of(*row);
+  const auto payload = ledger_.data_of(*row);
+  if (!terms || !payload) return reject(exchange, Code::kConflict, damage_failure().text);
+  reply(exchange.number, status_.brief(*row).add("type", terms->type()).finish(*payload));
+}
+
 void JobService::list(const Exchange& exchange) {
-  // Scans take turns, also with those that delete expired jobs.
-  constexpr std::size_t kMaxScans = 8;
-  if (scans_[exchange.lane.tenant] >= kMaxScans)
-    return reject(exchange, Code::kResend, "too many lists of jobs are being read");
-  ++scans_[exchange.lane.tenant];
-  Scan scan{exchange.request.after, 500, exchange.lane, exchange.request.state};
-  if (is_operator(exchange.lane)) scan.lane.service.clear();
-  const auto on_page = [this, number = exchange.number, caller = exchange.message->caller,
-                        sees_all = is_operator(exchange.lane)](const Page& page) {
-    --scans_[caller->claims().tenant];
-    std::string lines = page.next == 0 ? "\n" : fmt::format("next={}\n", page.next);
-    for (const JobRow& row : page.rows)
-      if (sees_all || may_address(caller->claims(), row.lane.destination))
-        lines += status_of(row).finish();
-    reply(number, lines);
-  };
-  ledger_.database_queue().query({[scan](Sql& sql) { return scan_rows(sql, scan); }, on_page});
+  if (listing_.is_failing(exchange.lane.tenant))
+    return reject(exchange, Code::kStoreFailing,
+                  "the database cannot list the jobs; 'sluice status' shows the cause");
+  const JobRequest& request = exchange.request;
+  const bool sees_all = is_operator(exchange.lane);
+  const auto caller = sees_all ? nullptr : exchange.message->caller;
+  Listing::Request page{.scan = {request.after, request.limit, exchange.lane, request.state},
+                        .checks_passes = request.checks_passes,
+                        .view = exchange.view,
+                        .head = sees_all ? pauses_line(exchange.lane.tenant) : LineWriter(),
+                        .is_visible =
+                            [sees_all, caller](const LaneKey& job) {
+                              return sees_all || may_address(caller->claims(), job.destination);
+                            },
+                        .on_reply = [this, number = exchange.number](
+                                        const std::string& lines) { reply(number, lines); }};
+  if (sees_all) page.scan.lane.service.clear();
+  if (!listing_.start(std::move(page)))
+    reject(exchange, Code::kResend, "too many lists of jobs are being read");
+}
+
+LineWriter JobService::pauses_line(std::uint16_t tenant) const {
+  LineWriter line;
+  if (const auto paused = pauses_.of(tenant); !paused.empty())
+    line.add("paused", fmt::to_string(fmt::join(paused, "\n")));
+  return line;
+}
+
+void JobService::pause_or_resume(const Exchange& exchange) {
+  if (!is_operator(exchange.lane))
+    return reject(exchange, Code::kDenied, "only the operator can pause and resume jobs");
+  const std::uint16_t tenant = exchange.lane.tenant;
+  Pauses::Destinations paused = pauses_.of(tenant);
+  const bool was_paused = paused.erase(exchange.request.to) != 0;
+  const bool warns = !was_paused && exchange.request.operation == JobRequest::kResume;
+  if (exchange.request.operation == JobRequest::kPause) paused.insert(exchange.request.to);
+  if (paused.size() > Pauses::kMaxPerTenant)
+    return reject(exchange, Code::kLimit, "a tenant can have at most 100 paused destinations");
+  pauses_.replace(tenant, std::move(paused), [this, tenant, warns, number = exchange.number] {
+    auto line = pauses_line(tenant);
+    if (warns) line.add("warning", "there is no pause with exactly this destination");
+    reply(number, line.finish());
+  });
 }
 
 }  // namespace sluice::jobs

@@ -10,6 +10,8 @@
 #include <string>
 #include <unordered_map>
 #include <utility>
+#include "controlplane/jobs/broker/listing.hpp"
+#include "controlplane/jobs/broker/pauses.hpp"
 #include "controlplane/jobs/broker/request.hpp"
 #include "controlplane/jobs/broker/scheduler.hpp"
 
@@ -20,13 +22,17 @@ using OnReply = std::function<void(const Reply&)>;
 
 class JobService {
  public:
-  JobService(Ledger& ledger, Scheduler& scheduler);
+  JobService(Ledger& ledger, Scheduler& scheduler, const StatusWriter& status, Listing& listing,
+             Pauses& pauses);
   ~JobService() { reject_all({Code::kResend, "this jobs daemon is no longer the active one"}); }
   JobService(const JobService&) = delete;
   JobService& operator=(const JobService&) = delete;
 
   // Calls `on_reply` exactly once, now or later.
   void handle(agentlib::MessagePtr message, OnReply on_reply);
+  // Answers the console's `status` or `list` for all jobs of a tenant, and rejects other
+  // operations.
+  void view(std::uint16_t tenant, JobRequest request, VisibleTexts visible, OnReply on_reply);
   // Ends the wait for a result, if its caller has cancelled the request with this id.
   void abandon(std::uint16_t tenant, std::uint64_t request);
   void reject_all(const Rejection& rejection);
@@ -42,15 +48,20 @@ class JobService {
   // number, because reject_all() can end it at any time.
   struct Exchange {
     std::uint64_t number = 0;
-    agentlib::MessagePtr message;
+    agentlib::MessagePtr message;  // This is null for the console.
     JobRequest request;
     OnReply on_reply;
     LaneKey lane;  // The key holds the caller's tenant and service, and the request's destination.
     std::int64_t until_ms = 0;  // A wait for a result times out at this time.
+    ConsoleView view = {};
+
+    std::size_t bytes() const noexcept { return 1024 + (message ? message->size : 0); }
   };
   // A step continues an exchange with its job's row, which is null if the job does not exist.
   using Step = void (JobService::*)(Exchange&, JobRow*);
 
+  // Numbers and keeps the exchange. Under overload, it rejects the request and returns null.
+  Exchange* admit(Exchange exchange);
   // Checks the caller, and starts the requested operation.
   void begin(Exchange& exchange);
   // Answers and destroys the exchange, if it still exists.
@@ -58,13 +69,13 @@ class JobService {
   void reject(const Exchange& exchange, Code code, std::string text);
   // Reads the request's job, with the part `data` if one is given, and then calls `step`.
   void look_up(const Exchange& exchange, Step step, std::optional<Kind> data = {});
+  void reject_saves(const Id& id);
   // Replies that the job does not exist.
   void reject_unknown(const Exchange& exchange);
   // Unless the caller has the rights to the job, this rejects the request and returns false.
   bool authorize(const Exchange& exchange, const LaneKey& job);
-  LineWriter status_of(const JobRow& row);
   // Returns the reply to a submission or retry: the job's status, with a warning if the pass
-  // expires before the job's lifetime.
+  // expires before the job's lifetime, or if the job will not run.
   std::string confirmation_of(const JobRow& row, const Terms& terms);
   // Returns a callback that adds the job to the scheduler, and confirms it to the client.
   DatabaseQueue::OnCommit schedule_on_commit(const Exchange& exchange, const JobRow& row,
@@ -87,15 +98,21 @@ class JobService {
   void erase(Exchange& exchange, JobRow* row);
   void load_checkpoint(Exchange& exchange, JobRow* row);
   void list(const Exchange& exchange);
+  // Replies with the payload. Only the submitting service may read it, and not the operator.
+  void read_payload(Exchange& exchange, JobRow* row);
+  void pause_or_resume(const Exchange& exchange);
+  // Returns a line that names the tenant's paused destinations, if there are any.
+  LineWriter pauses_line(std::uint16_t tenant) const;
 
   Ledger& ledger_;
   Scheduler& scheduler_;
+  const StatusWriter& status_;
+  Listing& listing_;
+  Pauses& pauses_;
   std::unordered_map<std::uint64_t, Exchange> exchanges_;
   std::uint64_t last_number_ = 0;
-  // These maps hold, for each tenant, the memory of its exchanges and the number of its list
-  // queries that wait for the database.
+  // The exchanges of each tenant occupy this much memory.
   std::map<std::uint16_t, std::size_t> held_bytes_;
-  std::map<std::uint16_t, std::size_t> scans_;
   // The numbers of the exchanges that wait for a job's end are indexed by job, by timeout, and by
   // tenant and request id.
   std::set<std::pair<Id, std::uint64_t>> waiters_;

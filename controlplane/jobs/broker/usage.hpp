@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <utility>
 #include "config/config.hpp"
 #include "controlplane/jobs/store/records.hpp"
@@ -14,7 +15,7 @@
 namespace sluice::jobs {
 
 struct StorageLimits : config::Jobs {
-  std::int64_t free_mb = INT32_MAX;  // The disk of the SQLite database has this much free space.
+  std::int64_t free_mb = INT32_MAX;  // SQLite can use this much space, on its disk and in its file.
 };
 
 class StorageUsage {
@@ -42,13 +43,16 @@ class StorageUsage {
   }
   void count(const LaneKey& lane, const Total& jobs);
   // Results are stored whatever their size, so attempts must pause before they fill the disk.
-  bool has_room_for_results(const LaneKey& lane) const;
+  // Describes the limit that pauses the attempts of this lane, or returns "".
+  std::string_view limit_on_results(const LaneKey& lane) const;
   // Describes the limit that one more open job of this size would exceed, or returns "".
   std::string exceeded(const LaneKey& lane, std::int64_t bytes) const {
     return limit_above(100, lane, bytes);
   }
+  // Describes a limit that the stored jobs already exceed, or returns "".
+  std::string any_exceeded() const { return any_limit_above(100); }
   // Describes a limit of which more than 80 % is used, or returns "".
-  std::string nearly_full() const;
+  std::string nearly_full() const { return any_limit_above(80); }
 
   const std::map<std::uint16_t, Counts>& tenants() const noexcept { return tenants_; }
   // Only open and failed jobs are counted by lane.
@@ -57,6 +61,7 @@ class StorageUsage {
  private:
   // Works like exceeded(), with each limit reduced to this percentage.
   std::string limit_above(std::int64_t percent, const LaneKey& lane, std::int64_t bytes) const;
+  std::string any_limit_above(std::int64_t percent) const;
 
   const StorageLimits& limits_;
   Counts total_;

@@ -13,6 +13,7 @@
 #include <utility>
 #include "config/process/errands.hpp"
 #include "config/process/log.hpp"
+#include "controlplane/jobs/broker/broker.hpp"
 #include "controlplane/jobs/daemon/backlog.hpp"
 #include "controlplane/jobs/daemon/directory.hpp"
 #include "controlplane/jobs/daemon/dispatcher.hpp"
@@ -26,12 +27,23 @@ config::Jobs settings_of(const link::Settings& given) {
           given.tenant_mb(), given.min_free_mb(),   given.keep_done_s(),  given.keep_failed_s()};
 }
 
+void take_verdict(Broker::Leadership& leadership, const link::PassReply& reply) {
+  const std::string& claims = reply.request().claims();
+  Listing& listing = leadership.listing;
+  if (!reply.pass().empty()) listing.take_answer(claims, PassState::kValid);
+  if (reply.denial().empty()) return;
+  leadership.scheduler.deny(claims, reply.denial());
+  if (reply.has_revoked())
+    listing.take_answer(claims, reply.revoked() ? PassState::kRevoked : PassState::kExpired);
+}
+
 class Daemon {
  public:
   Daemon(ControlLink& control, const link::Settings& settings, DataDirectory directory,
          std::unique_ptr<agentlib::Attachment> attachment)
       : control_(control),
         directory_(std::move(directory)),
+        started_with_(settings_of(settings)),
         sqlite_directory_(settings.database_file().empty() ? settings.directory() : ""),
         port_(std::move(attachment)),
         broker_(directory_.database, directory_.key, limits_, dispatcher_,
@@ -47,6 +59,7 @@ class Daemon {
   void take_message(const link::ToDaemon& message);
   void take_settings(const link::Settings& settings);
   void delete_tenant(std::uint16_t tenant);
+  void view(const link::ViewRequest& request);
   void follow_cluster();
   void report();
   bool log_changes();
@@ -55,6 +68,7 @@ class Daemon {
 
   ControlLink& control_;
   const DataDirectory directory_;
+  const config::Jobs started_with_;
   const std::string sqlite_directory_;  // is empty with PostgreSQL
   StorageLimits limits_;
   SharedPort port_;
@@ -65,6 +79,7 @@ class Daemon {
   std::uint64_t in_service_ns_ = 0;  // when the router last was
   std::string reviewed_claims_;
   std::string logged_error_;
+  std::int64_t logged_lost_ = 0;
   link::Report::Role logged_role_ = link::Report::STARTING;
   // Another database serves these tenants. They stay here, or a restart of the other daemon would
   // let this one serve them.
@@ -131,6 +146,10 @@ void Daemon::turn() {
     server.advance();
   follow_cluster();
   if (auto task = broker_.advance()) start_task(std::move(*task));
+  if (Broker::Leadership* leadership = broker_.active()) {
+    for (const auto& [tenant, claims] : leadership->listing.take_questions())
+      control_.request_pass(tenant, claims);
+  }
   if (!broker_.is_leader()) dispatcher_.end_all_agents();
   if (!log_changes() && port_.now_ns() < report_ns_) return;
   report_ns_ = port_.now_ns() + kNsPerSecond;
@@ -143,9 +162,14 @@ void Daemon::start_task(Broker::Task task) {
   const bool measures_disk = !sqlite_directory_.empty() && port_.now_ns() >= measure_disk_ns_;
   if (measures_disk) measure_disk_ns_ = port_.now_ns() + 100 * kNsPerMs;
   finish_task_ = std::move(task.finish);
-  database_thread_.post({}, [this, work = std::move(task.work), measures_disk] {
+  // The unused space in the file is of no help unless the disk has room for the WAL.
+  const std::int64_t wal_mb = std::min<std::int64_t>(64, limits_.min_free_mb / 2);
+  database_thread_.post({}, [this, work = std::move(task.work), measures_disk, wal_mb] {
     work();
-    if (measures_disk) measured_free_mb_ = free_mb(sqlite_directory_);
+    if (measures_disk) {
+      measured_free_mb_ = free_mb(sqlite_directory_);
+      if (measured_free_mb_ > wal_mb) measured_free_mb_ += broker_.reusable_mb();
+    }
     is_task_done_.store(true, std::memory_order_release);  // pairs with the exchange in turn()
     ::eventfd_write(task_event_.get(), 1);
   });
@@ -180,6 +204,12 @@ void Daemon::report() {
   link::FromDaemon message;
   link::Report& state = *message.mutable_report();
   state.set_role(role());
+  state.set_database_id(broker_.database_id());
+  state.set_directory(started_with_.directory);
+  state.set_database_file(started_with_.database_file);
+  state.set_lost_transactions(static_cast<std::uint64_t>(broker_.lost_transactions()));
+  broker_.blocks_all() ? state.set_store_error(broker_.blockage())
+                       : state.set_blockage(broker_.blockage());
   if (const auto& error = broker_.error()) state.set_store_error(error->message());
   for (const auto& [tenant, server] : servers_)
     if (state.port_error().empty()) state.set_port_error(server.refusal());
@@ -199,6 +229,12 @@ bool Daemon::log_changes() {
                 "event={} database={}", kEvents.at(static_cast<std::size_t>(role())),
                 quoted_value(broker_.database_id()));
   }
+  const std::int64_t lost = broker_.lost_transactions();
+  if (const std::int64_t before = std::exchange(logged_lost_, lost); lost > before)
+    spdlog::error(
+        "event=transactions_lost count={} effect=\"confirmed jobs may be missing, and finished "
+        "jobs may run again\"",
+        lost - before);
   const auto& error = broker_.error();
   const std::string_view text = error ? error->message() : std::string_view();
   if (text == logged_error_) return has_new_role;
@@ -219,6 +255,14 @@ void Daemon::review_passes() {
 }
 
 void Daemon::take_settings(const link::Settings& settings) {
+  const auto moves = [&](const config::Jobs& from) {
+    return settings.directory() != from.directory || settings.database_file() != from.database_file;
+  };
+  if (moves(started_with_) && moves(limits_))
+    spdlog::warn(
+        "event=restart_needed reason=\"jobs.directory or jobs.database-file has changed\" "
+        "effect=\"stored jobs do not move; to keep them in a new directory, stop the daemon and "
+        "move its files\"");
   static_cast<config::Jobs&>(limits_) = settings_of(settings);
   dispatcher_.take_settings(settings);
   std::erase_if(servers_, [&](const auto& entry) {
@@ -236,17 +280,28 @@ void Daemon::take_settings(const link::Settings& settings) {
 
 void Daemon::take_message(const link::ToDaemon& message) {
   if (message.has_settings()) return take_settings(message.settings());
+  if (message.has_view()) return view(message.view());
   if (message.has_delete_tenant())
     return delete_tenant(static_cast<std::uint16_t>(message.delete_tenant().tenant()));
   const std::string& claims = message.pass().request().claims();
-  if (Broker::Leadership* leadership = broker_.active();
-      leadership != nullptr && !message.pass().denial().empty())
-    leadership->scheduler.deny(claims, message.pass().denial());
+  if (Broker::Leadership* leadership = broker_.active()) take_verdict(*leadership, message.pass());
   const auto pass = agent::parse_pass(message.pass().pass());
   if (!pass) return;
   if (!claims.empty()) return dispatcher_.take_pass(claims, *pass);
   servers_.try_emplace(pass->claims.tenant, port_, broker_, *pass, directory_.database.daemon)
       .first->second.renew(*pass);
+}
+
+void Daemon::view(const link::ViewRequest& request) {
+  const auto answer = [&control = control_, number = request.number()](const Reply& reply) {
+    link::FromDaemon message;
+    message.mutable_view()->set_number(number);
+    message.mutable_view()->set_code(reply ? 0 : std::to_underlying(reply.error().code));
+    message.mutable_view()->set_text(reply ? *reply : reply.error().text);
+    control.send(message);
+  };
+  broker_.view(static_cast<std::uint16_t>(request.tenant()), request.request(),
+               {.keys = request.shows_keys(), .errors = request.shows_errors()}, answer);
 }
 
 void Daemon::delete_tenant(std::uint16_t tenant) {
@@ -260,7 +315,9 @@ void Daemon::delete_tenant(std::uint16_t tenant) {
   if (const auto& error = broker_.error()) return answer(0, error->message());
   if (broker_.active() == nullptr)
     return answer(0, "the jobs daemon of this router is not the active one");
-  broker_.active()->sweeper.delete_tenant(tenant, answer);
+  broker_.active()->delete_tenant(tenant, answer, [answer](std::uint64_t count) {
+    answer(count, "the database could not delete all jobs; 'sluice status' shows the cause");
+  });
 }
 
 // Returns nullopt after a signal.

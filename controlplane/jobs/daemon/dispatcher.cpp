@@ -50,7 +50,8 @@ void Dispatcher::start(const LaneKey& lane, const Body& body, const JobOption& o
       port_.now_ns() + static_cast<std::uint64_t>(timeout_ms + 1) * kNsPerMs;
   submit(attempts_
              .emplace(option.token.get(),
-                      Attempt{submitter, lane, body, option, port_.now_ns(), deadline_ns})
+                      Attempt{submitter, lane, body, option, port_.now_ns(), deadline_ns,
+                              Progress(*this, submitter, lane, option.token.get())})
              .first->second);
 }
 
@@ -67,6 +68,8 @@ void Dispatcher::submit(Attempt& attempt) {
   options->flags = SLUICE_ANSWER_WANTED;
   options->type = static_cast<std::uint16_t>(terms.type());
   options->deadline_ns = attempt.deadline_ns;
+  if (terms.attempt_timeout_ms() != 0)
+    options->max_left_ms = static_cast<std::uint32_t>(terms.attempt_timeout_ms());
   options->conversation = terms.conversation() != 0
                               ? terms.conversation()
                               : load<Big64>(attempt.option.id.bytes.data()).get();
@@ -84,7 +87,23 @@ void Dispatcher::submit(Attempt& attempt) {
 void Dispatcher::Progress::on_progress(const agentlib::CallProgress& progress) {
   if (progress == latest_) return;
   latest_ = progress;
+  if (progress.replica) replica_ = progress.replica;
   if (progress.stage == Stage::kAccepted || progress.is_busy) submitter_.pending.insert(token_);
+}
+
+bool Dispatcher::Progress::admits(const Id& replica) const {
+  if (dispatcher_.avoided_.empty()) return true;
+  const auto avoided = dispatcher_.avoided_.find({IdHash()(replica), lane_});
+  return avoided == dispatcher_.avoided_.end() || dispatcher_.port_.now_ns() >= avoided->second;
+}
+
+void Dispatcher::Progress::on_chunk(std::size_t bytes) {
+  if (bytes != 0 && chunks_.size() <= kMaxChunksBytes)
+    chunks_.append(chunks_.empty() ? "" : ",").append(std::to_string(bytes));
+}
+
+void Dispatcher::avoid(const LaneKey& lane, Replica replica, std::int64_t ms) {
+  avoided_[{replica, lane}] = port_.now_ns() + static_cast<std::uint64_t>(ms) * kNsPerMs;
 }
 
 agentlib::CallProgress Dispatcher::progress_of(std::uint64_t token) const {
@@ -98,8 +117,18 @@ bool Dispatcher::has_worker(std::uint64_t token) {
 }
 
 Replica Dispatcher::replica_of(std::uint64_t token) {
-  const std::optional<Id> replica = progress_of(token).replica;
+  const auto attempt = attempts_.find(token);
+  if (attempt == attempts_.end()) return kUnknownReplica;
+  const std::optional<Id>& replica = attempt->second.progress.replica();
   return replica ? IdHash()(*replica) : kUnknownReplica;
+}
+
+std::string Dispatcher::worker_name(std::uint64_t token) {
+  const std::optional<Id> replica = attempts_.at(token).progress.replica();
+  if (!replica) return {};
+  const agentlib::Engine& engine = attempts_.at(token).submitter.agent->driver().engine();
+  const agentlib::PeerIdentity* worker = engine.receiver_status(*replica).identity;
+  return worker != nullptr ? worker->name : to_string(*replica);
 }
 
 // A worker that moves between gateways makes its calls under a second name of the same service.
@@ -132,6 +161,7 @@ void Dispatcher::take_pass(const std::string& claims, const agent::Pass& pass) {
 }
 
 void Dispatcher::advance(Scheduler& scheduler, const DatabaseQueue& database_queue) {
+  std::erase_if(avoided_, [this](const auto& entry) { return entry.second <= port_.now_ns(); });
   for (auto& [tenant, server] : servers_)
     if (server.replicas() != nullptr && server.replicas()->take_replica_found()) scheduler.wake();
   for (auto& [claims, submitter] : submitters_) {
@@ -165,7 +195,8 @@ void Dispatcher::handle_pending(std::uint64_t token, Scheduler& scheduler) {
   }
   attempt.submitter.pending.erase(token);
   if (attempt.progress.latest().stage == Stage::kAccepted) {
-    scheduler.accepted(token);
+    // The call is not repeatable and ends if it is returned, so the engine never sends it again.
+    scheduler.delivered(token);
   } else if (attempt.progress.latest().is_busy) {
     scheduler.busy(token);
   }
@@ -186,6 +217,7 @@ void Dispatcher::take_event(Submitter& submitter, agentlib::Event& event, Schedu
     result.set_from(to_string(event.message->sender()));
     result.set_type(event.message->type);
     result.set_data(event.message->data, event.message->size);
+    result.set_chunks(attempts_.at(call->second).progress.chunks());
     return scheduler.finished(call->second, std::move(result));
   }
   if (event.kind != SLUICE_EVENT_FAILED) return;

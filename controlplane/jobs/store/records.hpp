@@ -15,7 +15,7 @@ namespace sluice::jobs {
 
 // The numbers of both enumerations are stored.
 enum class State : std::uint8_t { kWaiting, kRunning, kDone, kFailed, kCancelled };
-enum class Kind : std::uint8_t { kPayload, kCheckpoint, kResult, kTerms, kError };
+enum class Kind : std::uint8_t { kPayload, kCheckpoint, kResult, kTerms, kError, kPauses };
 
 // Identifies the submitting service and the destination of a job.
 struct LaneKey {
@@ -64,14 +64,23 @@ struct JobRow {
 
 struct RowChange {
   // kEndRestore ignores the row, and clears the flag that marks the database as restored.
-  enum Action : std::uint8_t { kInsert, kUpdate, kErase, kEndRestore };
+  // kStorePauses replaces the pauses of the row's tenant with the row's data, which may be empty.
+  enum Action : std::uint8_t { kInsert, kUpdate, kErase, kEndRestore, kStorePauses };
   Action action = kUpdate;
   JobRow row;  // An update that stores a result also deletes the payload and the checkpoint.
+
+  // Returns whether the change stores the payload, a checkpoint or the result of a job.
+  bool stores_data() const noexcept { return action != kStorePauses && !row.parts.data.empty(); }
 };
 
 struct RowLookup {
   Id id;
   std::optional<Kind> data;  // If this is set, that part is read into Parts::data.
+};
+
+struct FoundRow {
+  std::optional<JobRow> row;
+  bool is_deferred = false;  // The data did not fit into the batch, and was not read.
 };
 
 // Selects rows in the order of submission. Filters that are 0 or empty match all rows.

@@ -87,15 +87,33 @@ Status read_data(Sql& sql, std::span<JobRow* const> rows) {
 enum Group : std::uint8_t { kDeleteData, kDeleteJob, kUpdate, kInsert, kWriteData, kGroupCount };
 using Groups = std::array<std::vector<Sql::Statement>, kGroupCount>;
 
+void delete_data(std::int64_t seq, Groups& groups) {
+  groups[kDeleteData].push_back({"DELETE FROM sluice_data WHERE seq = $1",
+                                 {seq},
+                                 "DELETE FROM sluice_data WHERE seq = ANY ($1)"});
+}
+
+void write_data(std::int64_t seq, const Parts& parts, Groups& groups) {
+  groups[kWriteData].push_back(
+      {"INSERT INTO sluice_data VALUES ($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE SET bytes = "
+       "excluded.bytes",
+       {seq, std::to_underlying(parts.kind), parts.data},
+       "INSERT INTO sluice_data SELECT * FROM unnest($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE "
+       "SET bytes = excluded.bytes"});
+}
+
 // In a join, "= ANY" keeps PostgreSQL from reading a table that its statistics show as small.
 void add_change(const RowChange& change, Groups& groups) {
   const auto& [job, lane, parts] = change.row;
   if (change.action == RowChange::kEndRestore)
     return groups[kUpdate].push_back({"UPDATE sluice_head SET restored = 0"});
+  if (change.action == RowChange::kStorePauses) {
+    // No job has a negative sequence number, so release 0.5.0 can use the same tables.
+    const std::int64_t seq = -std::int64_t{lane.tenant};
+    return parts.data.empty() ? delete_data(seq, groups) : write_data(seq, parts, groups);
+  }
   if (change.action == RowChange::kErase || parts.kind == Kind::kResult)
-    groups[kDeleteData].push_back({"DELETE FROM sluice_data WHERE seq = $1",
-                                   {job.seq},
-                                   "DELETE FROM sluice_data WHERE seq = ANY ($1)"});
+    delete_data(job.seq, groups);
   if (change.action == RowChange::kErase)
     return groups[kDeleteJob].push_back({"DELETE FROM sluice_jobs WHERE seq = $1",
                                          {job.seq},
@@ -124,13 +142,7 @@ void add_change(const RowChange& change, Groups& groups) {
          "COALESCE(v10, error) FROM unnest($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) AS v (v1, v2, "
          "v3, v4, v5, v6, v7, v8, v9, v10) WHERE seq = v1 AND seq = ANY ($1)"});
   }
-  if (parts.data.empty()) return;
-  groups[kWriteData].push_back(
-      {"INSERT INTO sluice_data VALUES ($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE SET bytes = "
-       "excluded.bytes",
-       {job.seq, std::to_underlying(parts.kind), parts.data},
-       "INSERT INTO sluice_data SELECT * FROM unnest($1, $2, $3) ON CONFLICT (seq, kind) DO UPDATE "
-       "SET bytes = excluded.bytes"});
+  if (!parts.data.empty()) write_data(job.seq, parts, groups);
 }
 
 }  // namespace
@@ -160,7 +172,8 @@ void add_statements(std::span<const RowChange> changes, std::vector<Sql::Stateme
   }
 }
 
-Result<std::vector<std::optional<JobRow>>> find_rows(Sql& sql, std::span<const RowLookup> lookups) {
+Result<std::vector<FoundRow>> find_rows(Sql& sql, std::span<const RowLookup> lookups,
+                                        std::int64_t max_bytes) {
   std::vector<Sql::Statement> statements;
   statements.reserve(lookups.size());
   for (const RowLookup& lookup : lookups)
@@ -170,19 +183,24 @@ Result<std::vector<std::optional<JobRow>>> find_rows(Sql& sql, std::span<const R
                           "(SELECT * FROM sluice_jobs WHERE id = v1 LIMIT 1) AS job"});
   auto tables = sql.run(statements, Sql::kRead);
   if (!tables) return std::unexpected(tables.error());
-  std::vector<std::optional<JobRow>> rows(lookups.size());
+  std::vector<FoundRow> rows(lookups.size());
   std::vector<JobRow*> with_data;
-  std::size_t count = 0;
-  for (std::int64_t room = 32 << 20; count < rows.size() && room > 0; ++count) {
-    if ((*tables)[count].empty()) continue;
-    JobRow& row = rows[count].emplace(row_of((*tables)[count][0]));
-    if (const auto kind = lookups[count].data) {
-      row.parts.kind = *kind;
-      room -= row.header.bytes();
-      with_data.push_back(&row);
-    }
+  std::int64_t room = max_bytes;
+  for (std::size_t i = 0; i < rows.size(); ++i) {
+    if ((*tables)[i].empty()) continue;
+    JobRow& row = rows[i].row.emplace(row_of((*tables)[i][0]));
+    const auto kind = lookups[i].data;
+    if (!kind) continue;
+    // However large the first data is, it leaves some room, so that small jobs do not queue behind
+    // it.
+    const std::int64_t bytes =
+        with_data.empty() ? std::min(row.header.bytes(), room - room / 8) : row.header.bytes();
+    rows[i].is_deferred = bytes > room;
+    if (rows[i].is_deferred) continue;
+    room -= bytes;
+    row.parts.kind = *kind;
+    with_data.push_back(&row);
   }
-  rows.resize(count);
   if (with_data.empty()) return rows;
   Status ok = read_data(sql, with_data);
   if (ok) return rows;
@@ -201,6 +219,21 @@ Result<Page> scan_rows(Sql& sql, const Scan& scan) {
                       "AND ($7 < 0 OR state = $7) ORDER BY seq LIMIT $3",
                       {scan.lane.tenant, scan.lane.service, scan.lane.destination,
                        scan.state ? std::to_underlying(*scan.state) : -1}});
+}
+
+Result<Page> pause_rows(Sql& sql) {
+  const Sql::Statement select{"SELECT -seq, bytes FROM sluice_data WHERE seq < 0"};
+  auto tables = sql.run({&select, 1}, Sql::kRead);
+  // A damaged page of data must not stop all jobs, so it counts as one damaged row.
+  if (!tables && tables.error().code() == ErrorCode::kCorrupt)
+    return Page{.rows = {JobRow{.parts = {.kind = Kind::kPauses}}}};
+  if (!tables) return std::unexpected(tables.error());
+  Page page;
+  for (auto& cells : tables->front()) {
+    page.rows.push_back({.lane = {.tenant = static_cast<std::uint16_t>(cells[0].number)},
+                         .parts = {.kind = Kind::kPauses, .data = std::move(cells[1].bytes)}});
+  }
+  return page;
 }
 
 Result<Page> load_rows(Sql& sql, std::int64_t after) {

@@ -1,6 +1,8 @@
 """Checks how jobs reach the slots of workers. Usage: scheduling.py SUBMITTER-FILE WORKER-FILE CASE [ARGUMENT...]"""
 import asyncio
 import contextlib
+import http.client
+import json
 import sys
 
 import sluice
@@ -92,6 +94,50 @@ async def shutdown(web, capability):
     await start_worker(capability, "new")
     await until(lambda: started == ["old", "new"])
     assert (await job.status()).error is None
+
+
+async def bad_replica(web, fault):
+    """One replica denies or fails every job at once, beside one that works through a backlog."""
+    def fail(message):
+        raise sluice.HandlerError(500, "broken")
+
+    async def work(message):
+        started.append("good")
+        await has_failed.wait()
+        await asyncio.sleep(0.05)
+        return ""
+
+    has_failed = asyncio.Event()
+    good, bad = [await agents.enter_async_context(sluice.Agent(sys.argv[2])) for _ in range(2)]
+    good.serve(fault, parallel=2)(work)
+    jobs = await asyncio.gather(*(web.submit(f"@{fault}", "", attempts=1) for _ in range(150)))
+    await until(lambda: started)
+    bad.serve(fault, callers=["e2e/test/other"] if fault == "denies" else None)(fail)
+    while not [status async for status in web.jobs(state="failed", to=f"@{fault}")]:
+        await asyncio.sleep(0.05)
+    has_failed.set()
+    results = await asyncio.gather(*(job.result() for job in jobs), return_exceptions=True)
+    failed = sum(isinstance(result, sluice.Error) for result in results)
+    print(f"{failed} of {len(jobs)} jobs have failed")
+    assert 0 < failed <= 30, failed
+
+
+async def streamed(web, url, token):
+    """The result is larger than the gateway's buffer for one client."""
+    chunks = [f"{number} " * 300 for number in range(1000)]
+    worker = await agents.enter_async_context(sluice.Agent(sys.argv[2]))
+
+    @worker.serve("streamed")
+    async def stream(message):
+        for chunk in chunks:
+            yield chunk
+
+    job = await web.submit("@streamed", "")
+    assert (await job.result()).text == "".join(chunks)
+    gateway = http.client.HTTPConnection(url, timeout=60)
+    gateway.request("GET", f"/jobs/{job.id}/result",
+                    headers={"Authorization": f"Bearer {token}", "Accept": "application/x-ndjson"})
+    assert [json.loads(line) for line in gateway.getresponse()] == chunks
 
 
 async def main():

@@ -3,10 +3,10 @@
 //     const reply = await handle(translate, message('Good morning'));
 //     assert.equal(reply.text, 'Bonjour');
 import {Call, Input, NORMAL_PRIORITY} from './call.js';
-import {HandlerError, SluiceError, refusalOf} from './error.js';
+import {HandlerError, SluiceError, encodeOutput, refusalOf} from './error.js';
 import {EMPTY, Kind, type Fields} from './frames.js';
 import type {JobAttempt} from './job-attempt.js';
-import {wholeBytes} from './job-protocol.js';
+import {retryDelayText, wholeBytes} from './job-protocol.js';
 import {Message} from './message.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import {answer, type Handler} from './service.js';
@@ -68,12 +68,13 @@ function callerIn({caller: name, tenant = 1, user}: MessageOptions): Fields['cal
 /** The checkpoint stays in memory, where the test can load it after the handler has ended. */
 function jobIn({job: id, attempt = 1, checkpoint, signal}: MessageOptions): JobAttempt | undefined {
   if (id === undefined) return undefined;
-  const copy = (payload: Payload) => new Message(new Uint8Array(wholeBytes(payload, 'a checkpoint', 1)), {});
+  const copy = (payload: Payload) =>
+    new Message(new Uint8Array(encodeOutput(() => wholeBytes(payload, 'a checkpoint', 1))), {});
   let saved = checkpoint === undefined ? undefined : copy(checkpoint);
   return {id, attempt, load: async () => saved, async save(payload) {
     if (signal?.aborted) throw new SluiceError('this attempt has ended', 'cancelled');
     saved = copy(payload);
-  }};
+  }, setRetryDelayMs: async (delayMs) => void retryDelayText(delayMs)};
 }
 
 /** Makes a request. An iterator gives a message in parts, as a handler with `parts: true` gets it. */
@@ -119,7 +120,7 @@ export async function handle(handler: Handler, input: Input): Promise<Reply> {
     await answer(handler, input, call);
   } catch (error) {
     if (!call.failure && !(error instanceof HandlerError)) console.warn('sluice: the handler has failed', error);
-    call.fail(refusalOf(error));
+    call.fail(refusalOf(error, call.job !== undefined));
   }
   return new Reply(written, call.failure?.error as SluiceError | undefined);
 }

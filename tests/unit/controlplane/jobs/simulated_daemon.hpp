@@ -10,6 +10,7 @@
 #include <string>
 #include <utility>
 
+#include "config/jobs.hpp"
 #include "controlplane/jobs/broker/broker.hpp"
 #include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
@@ -25,6 +26,12 @@ inline agent::PassClaims pass_of(std::string service = "acme/prod/web", std::uin
           .id = 7,
           .issued_s = kStartS,
           .expires_s = kStartS + 90 * 86'400};
+}
+
+inline agent::PassClaims as_operator(std::uint16_t tenant = 1) {
+  agent::PassClaims pass = pass_of(std::string(kOperatorService), tenant);
+  pass.offer.emplace_back(config::kInternalPassMark);
+  return pass;
 }
 
 struct World {
@@ -52,8 +59,9 @@ class Daemon final : public WorkerTransport {
   };
 
   explicit Daemon(World& world, const std::string& name = "a", std::uint8_t key = 1)
-      : broker({[this] { return connect(); }, name, world.database.expected_file}, {key},
-               world.limits, *this, static_cast<std::uint64_t>(world.steady_ms)),
+      : broker({[this] { return connect(); }, name, world.database.expected_file,
+                world.database.beat_file},
+               {key}, world.limits, *this, static_cast<std::uint64_t>(world.steady_ms)),
         world_(world) {}
 
   bool has_replica(const LaneKey& /*lane*/) override { return has_replicas; }
@@ -63,11 +71,15 @@ class Daemon final : public WorkerTransport {
   }
   bool has_affinity(const LaneKey& /*lane*/) override { return is_sticky; }
   Replica replica_of(std::uint64_t token) override { return offers.at(token).replica; }
+  std::string worker_name(std::uint64_t /*token*/) override { return "acme/prod/worker/1"; }
   bool has_worker(std::uint64_t token) override {
     return offers.contains(token) && offers[token].is_accepted;
   }
   bool is_from_worker(std::uint64_t token, const agentlib::Message& /*request*/) override {
     return has_worker(token);
+  }
+  void avoid(const LaneKey& /*lane*/, Replica replica, std::int64_t ms) override {
+    avoided_until_ms[replica] = world_.steady_ms + ms;
   }
   void cancel(std::uint64_t token) override { offers.erase(token); }
 
@@ -121,6 +133,7 @@ class Daemon final : public WorkerTransport {
   bool is_sticky = false;
   std::uint64_t last_request = 0;
   std::map<std::uint64_t, Offer> offers;  // by token
+  std::map<Replica, std::int64_t> avoided_until_ms;
   std::function<Fault()> next_fault = [] { return Fault::kNone; };
   Broker broker;
 

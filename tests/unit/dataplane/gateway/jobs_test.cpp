@@ -84,6 +84,26 @@ TEST_F(JobRoutes, AResultIsTheReplyItsFailureOrTheStatus) {
   EXPECT_EQ(forged.status, 403U);
 }
 
+TEST_F(JobRoutes, AResultHasTheFormatsOfAStreamedReply) {
+  const auto result = [&](const char* accept, const std::string& rest) -> const scripted::Client& {
+    const auto& client = send({"GET", kPath + "/result", "", {{"accept", accept}}});
+    answer("state=done" + rest);
+    EXPECT_EQ(client.ends, 1);
+    return client;
+  };
+  const char* ndjson = "application/x-ndjson";
+  EXPECT_THAT(result(ndjson, "\nhi").headers, Contains(Pair("Cache-Control", "no-store")));
+  EXPECT_EQ(result(ndjson, "\n").type, ndjson);
+  EXPECT_EQ(result(ndjson, "&chunks=2,3,1\nhi[1]7").body, "\"hi\"\n[1]\n\"7\"\n");
+  EXPECT_EQ(result(ndjson, "&chunks=3,3\n[1][2]").body, "[1]\n[2]\n");
+  EXPECT_EQ(result("text/event-stream", "\n[1][2]").events.size(), 1U);
+  EXPECT_EQ(result(ndjson, "&chunks=x,99,5\nhi").body, "\"hi\"\n");
+  EXPECT_EQ(result("text/event-stream", "&chunks=1,1\nab").events.size(), 2U);
+  EXPECT_EQ(result("application/json, text/event-stream", "\nhi").body, "hi");
+  EXPECT_EQ(result("*/*", "&chunks=3,3\n[1][2]").body, "[1][2]");
+  EXPECT_EQ(result("application/json, text/event-stream", "&chunks=1,2\n[1]").body, "[1]");
+}
+
 TEST_F(JobRoutes, BadRequestsReachNoDaemon) {
   for (const std::string& path :
        std::vector<std::string>{"/jobs/", "/jobs/x", kPath + "/delete", kPath + "/x/retry"})
@@ -99,6 +119,23 @@ TEST_F(JobRoutes, BadRequestsReachNoDaemon) {
   EXPECT_EQ(send({"POST", "/any/a", "mode=job", {}, std::string((15 << 20) + 1, 'x')}).status,
             413U);
   EXPECT_TRUE(fleet.calls.empty());
+}
+
+TEST_F(JobRoutes, AListHasPagesAndAStatusItsHistory) {
+  const auto& list = send({"GET", "/jobs", "state=failed&after=7"});
+  EXPECT_EQ(fleet.calls.back().payload, "op=list&after=7&state=failed\n");
+  answer("next=9\nid=a&key=k&size=0\nid=b\n");
+  EXPECT_THAT(list.body, HasSubstr(R"("key":"k","size":0},{"id":"b")"));
+  EXPECT_THAT(list.body, HasSubstr(R"(}],"next":"9"})"));
+  const auto& status = send({"GET", kPath});
+  answer("state=running\nattempt=1&worker=w&started=5\n");
+  EXPECT_THAT(status.body,
+              HasSubstr(R"([{"attempt":1,"worker":"w","started":5.000,"ended":null,)"));
+  const auto& waiting = send({"GET", kPath});
+  answer("state=waiting\n");
+  EXPECT_THAT(waiting.body, HasSubstr(R"("history":[])"));
+  EXPECT_EQ(send({"GET", "/jobs", "op=delete"}).status, 400U);
+  EXPECT_EQ(send({"POST", "/jobs"}).status, 405U);
 }
 
 TEST(JobUsers, AreDeniedAndLogged) {

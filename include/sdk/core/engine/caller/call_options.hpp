@@ -67,6 +67,13 @@ class CallObserver {
   // inside the engine's functions, including submit() before that returns the id, and cancel(). The
   // observer must live until it has received kEnded, or the engine is destroyed.
   virtual void on_progress(const CallProgress& progress) = 0;
+  // Is asked before a replica of a capability gets or rejects the call. If it returns false, the
+  // replica counts as busy.
+  virtual bool admits(const Id& /*replica*/) const { return true; }
+  // Is called when a replica of a capability accepts the call's offer, or rejects it for good.
+  virtual void on_answer(const Id& /*replica*/) {}
+  // Is called for each chunk of a streamed reply that the engine joins into one message.
+  virtual void on_chunk(std::size_t /*bytes*/) {}
 
  protected:
   ~CallObserver() = default;
@@ -85,6 +92,9 @@ struct CallOptions {
   std::uint16_t type = 0;   // the program's own message type
   // When the call fails, or a call to all replicas stops collecting.
   std::uint64_t deadline_ns = kNever;
+  // With a deadline, the receiver is told that it has at most this long. The owner of the call
+  // enforces that limit itself.
+  std::uint32_t max_left_ms = UINT32_MAX;
   std::uint64_t conversation = 0;  // If not 0, this is the routing key that selects the replica.
   void* user = nullptr;            // is returned in the call's events
   bool own = false;        // The events go to the library's queue; see Engine::take_event().
