@@ -153,7 +153,7 @@ bool Calls::continue_run(Call& call, std::uint64_t now_ns) {
   if (now_ns >= inputs_.router.runs_until_ns) return false;
   call.run = run;
   Peer* peer = member ? transport_.peers().find(*member) : nullptr;
-  if (peer == nullptr || lacks_tool_server(call, *peer) || !call.admits(*member)) return false;
+  if (peer == nullptr || lacks_tool_server(call, *peer) || !call.admits(peer->id())) return false;
   send_to(call, *peer, now_ns);
   return true;
 }
