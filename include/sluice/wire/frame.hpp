@@ -28,6 +28,9 @@ inline constexpr std::uint8_t kReply = 1;  // the transfer was numbered by the r
 inline constexpr std::uint8_t kPart = 2;   // `extra` has the part's number, from 0
 inline constexpr std::uint8_t kLastPart = 4;
 inline constexpr std::uint8_t kAnswerWanted = 8;
+// With kPart, the same bit says that the stream's window follows a long path. Only for agents that
+// state an allowance.
+inline constexpr std::uint8_t kScaled = 8;
 inline constexpr std::uint8_t kError = 16;  // the reply is the text of an error
 // The first part of a message whose other parts follow with kPart, numbered from 1. Only for agents
 // with agent_feature::kParts.
@@ -45,9 +48,15 @@ inline constexpr std::uint8_t kRecords = kMore | kPart | kLastPart;
 
 // `message_type` of a piece with frame_flag::kRecords.
 namespace record_type {
-// The distance to the sender's oldest open transfer. The records wait for the transfers in between.
-inline constexpr std::uint16_t kDistance = 0xff;
 inline constexpr std::uint16_t kBatch = 0x100;  // The message has several records.
+// The other bits are the distance to the sender's oldest open transfer. The records wait for the
+// transfers in between.
+constexpr std::uint16_t of(std::uint64_t distance, bool is_batch) noexcept {
+  return static_cast<std::uint16_t>((distance & 0xff) | (is_batch ? kBatch : 0U) | distance >> 8 << 9);
+}
+constexpr std::uint64_t distance(std::uint16_t type) noexcept {
+  return (type & 0xffU) | std::uint64_t{type} >> 9 << 8;
+}
 }  // namespace record_type
 
 // The features that an agent supports. It reports them in the field `extra` of acknowledgements and
@@ -131,7 +140,8 @@ struct Frame {
   Big32 heard;
   Big64 map;  // bit n: packet next-1-n has arrived
   // The message. Transfers are counted per peer. Those with the highest bit are counted per sender
-  // and belong to calls to a capability.
+  // and belong to calls to a capability. In an acknowledgement, it is the allowance: the bytes that
+  // may be in transit to its sender beyond `credit`. Earlier releases leave it at 0.
   Big64 transfer;
   // Of the piece in the message. In an offer, it is the number of earlier offers. In an
   // acknowledgement, it is the number of further messages that the agent can queue, plus 1. In the

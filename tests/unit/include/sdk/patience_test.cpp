@@ -80,7 +80,8 @@ TEST_F(PatienceTest, BothSidesBearTheSilenceThatTheCallAllows) {
 }
 
 TEST_F(PatienceTest, TimeInTheOwnQueueDoesNotCount) {
-  world_.weather().delay_ns = 100 * kNsPerMs;
+  world_.weather() = {
+      .delay_ns = 100 * kNsPerMs, .ns_per_byte = 4000, .max_queue_ns = 200 * kNsPerMs};
   const Member& narrow = member(0, 0, {.socket_bytes = 40'000});
   for (int i = 0; i < 400; ++i)
     ask(name(narrow), SLUICE_ANSWER_WANTED, 20'000);

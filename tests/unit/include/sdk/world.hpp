@@ -26,6 +26,9 @@ struct Weather {
   std::size_t most_bytes = 2000;    // of a datagram on the way to other agents
   std::uint64_t least_late_ns = 0;
   std::uint64_t most_late_ns = 20 * kNsPerMs - 1;
+  // If not 0, the link to each agent has this rate, and drops what would wait longer for it.
+  std::uint64_t ns_per_byte = 0;
+  std::uint64_t max_queue_ns = 20 * kNsPerMs;
 };
 
 class World {
@@ -35,6 +38,7 @@ class World {
     std::unique_ptr<Engine> engine;
     bool is_up = true;
     std::uint64_t next_ns = kNever;  // when the engine wants to be called
+    std::uint64_t link_free_ns = 0;
   };
 
   explicit World(std::uint64_t seed, Weather weather = {}) : random_(seed), weather_(weather) {}
@@ -152,7 +156,8 @@ class World {
   }
 
   std::uint64_t now_ns = kNsPerSecond;
-  bool by_key = false;  // members are chosen by the routing key, not in turn
+  bool by_key = false;                        // members are chosen by the routing key, not in turn
+  std::function<void(std::string&)> rewrite;  // may change each datagram that is sent
   std::function<void(const std::string&)> watch;    // gets each datagram that is sent
   std::function<bool(const std::string&)> loses;    // the datagram, without a notice
   std::function<bool(const std::string&)> limits;   // the datagram is above the tenant's rate
@@ -177,6 +182,7 @@ class World {
   void route(std::string bytes, std::size_t from) {
     ++datagrams_;
     DatagramDigest::add(bytes, now_ns);
+    if (rewrite) rewrite(bytes);
     if (watch) watch(bytes);
     if (now_ns < cut_until_ns_) return;
     const auto e = load<Envelope>(bytes.data());
@@ -207,7 +213,10 @@ class World {
     for (const std::size_t one : to) {
       for (int copies = chance(weather_.twice) ? 2 : 1; copies > 0; --copies) {
         if (chance(weather_.loss)) continue;
-        std::uint64_t delay = weather_.delay_ns;
+        std::uint64_t& free_ns = agents_[one].link_free_ns;
+        if (free_ns > now_ns + weather_.max_queue_ns) continue;
+        free_ns = std::max(free_ns, now_ns) + (bytes.size() * weather_.ns_per_byte);
+        std::uint64_t delay = weather_.delay_ns + (free_ns - now_ns);
         if (chance(weather_.late)) {
           delay += weather_.least_late_ns +
                    random_() % (weather_.most_late_ns - weather_.least_late_ns + 1);

@@ -34,8 +34,7 @@ void Call::complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) 
   if (options.is_ordered && (options.batch_size > 1 || callee_of(to).queue.keeps_order())) {
     frame.flags = frame_flag::kRecords;
     const std::uint64_t distance = transfer - to.sender().oldest_transfer();
-    frame.message_type.set(
-        static_cast<std::uint16_t>(distance | (options.batch_size > 1 ? record_type::kBatch : 0U)));
+    frame.message_type.set(record_type::of(distance, options.batch_size > 1));
   }
   if (sending.transfer != 0) return;
   sending.transfer = transfer;

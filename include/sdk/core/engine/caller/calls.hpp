@@ -168,8 +168,9 @@ class Calls {
   void emit_internal(sluice_event_kind kind, const Call& call, MessagePtr message,
                      Failure&& failure);
 
-  // Returns whether the limits on unacknowledged chunks and on memory allow another chunk.
-  bool is_writable(const Call& call) const noexcept;
+  // Returns whether the limits on unacknowledged chunks and on memory allow another chunk, and
+  // `spare_chunks` more.
+  bool is_writable(const Call& call, std::uint32_t spare_chunks = 0) const noexcept;
   // Hands the waiting chunks to the transport once the first one has arrived. In Buffering, it
   // calls buffer_chunks() instead.
   void send_chunks(Call& call, std::uint64_t now_ns);
@@ -178,7 +179,7 @@ class Calls {
   void buffer_chunks(Call& call, std::uint64_t now_ns);
   // Subtracts an acknowledged chunk from its Upload, and calls notify_writable().
   void take_arrived_chunk(const Peer& peer, const Outgoing& part);
-  // Queues SLUICE_EVENT_WRITABLE if the program waits for it, and half of the window is free.
+  // Queues SLUICE_EVENT_WRITABLE if the program waits for it, and several chunks fit.
   void notify_writable(Call& call);
 
   const EngineInputs& inputs_;

@@ -54,8 +54,9 @@ void ReplyReceiver::take_piece(Peer& peer, const Received& in, const Frame& fram
   }
   const std::uint32_t unread_parts = calls_.unread_chunks(*call);
   const bool is_next = part == reply->next_part && unread_parts == 0;
+  const std::uint32_t limit = PartsIn::max_ahead(frame);
   const bool has_room =
-      part - reply->next_part < PartsIn::kMostAhead && reply->takes_more(unread_parts) &&
+      part - reply->next_part < limit && reply->takes_more(unread_parts, limit) &&
       memory_.fits(frame.size.get(), is_next ? MemoryShare::kAwaited : MemoryShare::kReading);
   if (!has_room && !peer.incoming().has_begun(true, frame.transfer.get(), part)) {
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);
@@ -101,8 +102,7 @@ void ReplyReceiver::take_reply(Call& call, PartsIn& reply, const Frame& frame, M
   if (is_part) message->flags |= SLUICE_PART;
   if (is_last) message->flags |= SLUICE_LAST;
   if (!is_part) return deliver_last(call, reply, std::move(message));
-  reply.early.emplace_back(message->part, std::move(message));
-  deliver_chunks(call, reply, now_ns);
+  deliver_chunks(call, reply, reply.put_in_order(std::move(message)), now_ns);
 }
 
 void ReplyReceiver::take_error(Call& call, PartsIn& reply, const Message& error,
@@ -149,8 +149,8 @@ void ReplyReceiver::take_returned(Call& call, std::string why, std::uint64_t now
   if (is_repeated) call.as<ReplicaSelection>()->avoid(replica);
 }
 
-void ReplyReceiver::deliver_chunks(Call& call, PartsIn& reply, std::uint64_t now_ns) {
-  while (MessagePtr message = reply.take_next()) {
+void ReplyReceiver::deliver_chunks(Call& call, PartsIn& reply, MessagePtr message, std::uint64_t now_ns) {
+  for (; message; message = reply.take_next()) {
     if ((message->flags & SLUICE_REFUSE) != 0) return take_error(call, reply, *message, now_ns);
     const bool is_last = (message->flags & SLUICE_LAST) != 0;
     if (!call.has(SLUICE_PART)) {

@@ -42,7 +42,7 @@ class ReplyReceiver {
   // Passes chunks to the program in order, up to the first missing one. Without SLUICE_PART it
   // collects and joins them instead, and fails the call if they need too much memory. The last
   // chunk goes to deliver_last(), and an error to take_error().
-  void deliver_chunks(Call& call, PartsIn& reply, std::uint64_t now_ns);
+  void deliver_chunks(Call& call, PartsIn& reply, MessagePtr message, std::uint64_t now_ns);
   // Ends the call successfully with this message, which is dropped for a one-way stream. A call to
   // all replicas instead gets it as a chunk that ends this replica's reply.
   void deliver_last(Call& call, PartsIn& reply, MessagePtr message);

@@ -8,13 +8,14 @@
 
 namespace sluice::agentlib {
 
-bool Calls::is_writable(const Call& call) const noexcept {
+bool Calls::is_writable(const Call& call, std::uint32_t spare_chunks) const noexcept {
   const Upload& upload = *call.upload;
   // Collected parts stay in memory until the program has added the last one, so waiting would not
   // free any: see write().
   if (upload.parts_on_way == 0 || call.is<Buffering>()) return true;
-  return memory_.fits(1, MemoryShare::kWhole) && upload.parts_on_way < limits::kMaxChunksInFlight &&
-         upload.bytes_on_way < limits::kMaxChunkBytesInFlight;
+  const ChunkWindow window = call.peer() != nullptr ? call.peer()->chunk_window() : ChunkWindow();
+  return memory_.fits(1, MemoryShare::kWhole) &&
+         window.has_room(upload.parts_on_way + spare_chunks, upload.bytes_on_way);
 }
 
 bool Calls::is_writable(std::uint64_t id) const noexcept {
@@ -114,9 +115,7 @@ void Calls::take_arrived_chunk(const Peer& peer, const Outgoing& part) {
 
 void Calls::notify_writable(Call& call) {
   Upload& upload = *call.upload;
-  const bool is_enough =
-      call.is<Buffering>() || upload.parts_on_way <= limits::kMaxChunksInFlight / 2;
-  if (!upload.wants_room || !is_enough || !is_writable(call)) return;
+  if (!upload.wants_room || !is_writable(call, ChunkWindow::kResumeChunks)) return;
   upload.wants_room = false;
   events_.push({.kind = SLUICE_EVENT_WRITABLE, .id = call.id, .user = call.options.user});
 }

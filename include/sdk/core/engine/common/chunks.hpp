@@ -6,46 +6,72 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <utility>
 #include <vector>
 
+#include "sdk/core/engine/common/limits.hpp"
 #include "sdk/core/engine/common/memory_budget.hpp"
 #include "sdk/core/engine/common/message.hpp"
 
 namespace sluice::agentlib {
 
+// Limits the unacknowledged chunks of a stream.
+struct ChunkWindow {
+  // A writer that has waited continues when this many chunks fit behind the next one.
+  static constexpr std::uint32_t kResumeChunks = (limits::kMaxChunksInFlight / 2) - 1;
+
+  // What the path adds to the fixed limits.
+  std::uint32_t extra_chunks = 0;
+  std::uint32_t extra_bytes = 0;
+
+  bool has_room(std::uint32_t chunks, std::uint64_t bytes) const noexcept {
+    return chunks < std::min(limits::kMaxChunksInFlight + extra_chunks, limits::kMaxScaledChunks) &&
+           bytes < limits::kMaxChunkBytesInFlight + extra_bytes;
+  }
+};
+
 // A message whose parts may arrive in any order.
 struct PartsIn {
-  static constexpr std::uint32_t kMostAhead = 64;  // parts that the program has not fetched
-
   std::uint32_t next_part = 0;  // the number of the chunk that take_next() returns next
-  std::vector<std::pair<std::uint32_t, MessagePtr>> early;  // parts that wait for those before them
-  std::vector<MessagePtr> parts;                            // in order, to be joined or read
+  std::map<std::uint32_t, MessagePtr> early;  // parts that wait for those before them
+  std::vector<MessagePtr> parts;              // in order, to be joined or read
   bool has_ended = false;  // The last chunk has been put in order, or the stream has failed.
   bool is_full = false;    // takes_more() refuses chunks until half of them are read.
 
+  // Returns how many chunks like the one in this frame may wait, either for the program or for a
+  // missing chunk. On a long path they arrive in larger bursts, and their size is the limit.
+  static std::uint32_t max_ahead(const Frame& frame) noexcept {
+    constexpr std::uint64_t kChunkCost = limits::kMaxChunkBytesInFlight / limits::kMaxScaledChunks;
+    if ((frame.flags & frame_flag::kScaled) == 0) return limits::kMaxChunksInFlight;
+    return limits::kMaxChunksInFlight + static_cast<std::uint32_t>(limits::kMaxChunkBytesInFlight /
+                                                                   (frame.size.get() + kChunkCost));
+  }
   // Whether there is room for a further part beside `unread` ones. After the limit was reached,
   // there is none until half of the parts are read: the other agent discovers free room only by
   // trying again.
-  bool takes_more(std::size_t unread) noexcept {
-    is_full = unread >= kMostAhead || (is_full && unread > kMostAhead / 2);
+  bool takes_more(std::size_t unread, std::uint32_t limit) noexcept {
+    is_full = unread >= limit || (is_full && unread > limit / 2);
     return !is_full;
   }
-  auto find_early(std::uint32_t part) {
-    return std::ranges::find(early, part, [](const auto& one) { return one.first; });
-  }
   // Returns whether the chunk is not needed, because it has arrived or the stream has ended.
-  bool has(std::uint32_t part) {
-    return has_ended || part < next_part || find_early(part) != early.end();
+  bool has(std::uint32_t part) const {
+    return has_ended || part < next_part || early.contains(part);
+  }
+  // Returns the chunk if it is the next one. Otherwise it is kept for take_next().
+  MessagePtr put_in_order(MessagePtr chunk) {
+    if (const std::uint32_t part = chunk->part; part != next_part) {
+      early.emplace(part, std::move(chunk));
+      return nullptr;
+    }
+    ++next_part;
+    return chunk;
   }
   // Removes and returns the next part in order, or nullptr if it has not arrived.
   MessagePtr take_next() {
-    const auto next = find_early(next_part);
-    if (next == early.end()) return nullptr;
-    MessagePtr message = std::move(next->second);
-    early.erase(next);
+    if (early.empty() || early.begin()->first != next_part) return nullptr;
     ++next_part;
-    return message;
+    return std::move(early.extract(early.begin()).mapped());
   }
 };
 

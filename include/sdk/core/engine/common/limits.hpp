@@ -25,9 +25,11 @@ inline constexpr std::uint64_t kMaxExtensionNs = 60 * kNsPerSecond;
 inline constexpr std::uint64_t kCancelNs = 100 * kNsPerMs;
 // An idle peer is forgotten after this time, when its datagrams are too old to be replayed.
 inline constexpr std::uint64_t kForgetNs = 240 * kNsPerSecond;
-// The unacknowledged chunks of one stream are limited in number and in total size.
+// The unacknowledged chunks of one stream are limited in number and in total size. A long path
+// adds its capacity to both limits, up to kMaxScaledChunks.
 inline constexpr std::uint32_t kMaxChunksInFlight = 64;
 inline constexpr std::uint64_t kMaxChunkBytesInFlight = 4 << 20;
+inline constexpr std::uint32_t kMaxScaledChunks = 4096;
 
 // Returns the pause before the next try at an agent that was busy `times` times before.
 constexpr std::uint64_t busy_wait_ns(std::uint32_t times) noexcept {

@@ -22,7 +22,7 @@ std::size_t records_in(Message& message) noexcept {
 
 void RecordReceiver::take_piece(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns) {
   const std::uint64_t transfer = frame.transfer.get();
-  const std::uint64_t distance = frame.message_type.get() & record_type::kDistance;
+  const std::uint64_t distance = record_type::distance(frame.message_type.get());
   if (distance >= transfer || (transfer & kCallTransfer) != 0) {
     ++tally_.protocol().malformed;
     return;

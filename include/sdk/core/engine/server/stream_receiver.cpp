@@ -25,13 +25,16 @@ void StreamReceiver::start(Request& request, MessagePtr first) {
   input.parts.push_back(std::move(first));
 }
 
-bool StreamReceiver::has_room_for(const Request& request, std::uint32_t part, std::uint32_t size) {
+bool StreamReceiver::has_room_for(const Request& request, const Frame& frame) {
+  const std::uint32_t part = frame.extra.get();
+  const std::uint32_t size = frame.size.get();
+  const std::uint32_t limit = PartsIn::max_ahead(frame);
   Input& input = *request.input;
   const bool is_next = part == input.next_part;
-  if (part - input.next_part >= PartsIn::kMostAhead) return false;
+  if (part - input.next_part >= limit) return false;
   if (!input.is_joined) {
     const MemoryShare behind = input.is_read ? MemoryShare::kReading : MemoryShare::kUnread;
-    return input.takes_more(input.parts.size()) &&
+    return input.takes_more(input.parts.size(), limit) &&
            memory_.fits(size, is_next && input.is_awaited ? MemoryShare::kAwaited : behind);
   }
   if (!is_next) return memory_.fits(size, MemoryShare::kUnread);
@@ -70,7 +73,7 @@ void StreamReceiver::take_piece(Peer& peer, const Received& in, const Frame& fra
   }
   // A part of which a piece has arrived already occupies its memory, so its other pieces are never
   // refused for lack of room.
-  if (!peer.incoming().has_begun(false, transfer, part) && !has_room_for(*request, part, size)) {
+  if (!peer.incoming().has_begun(false, transfer, part) && !has_room_for(*request, frame)) {
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);
   }
   const auto fits_memory = [&] { return memory_.fits(size, MemoryShare::kAwaited); };
@@ -83,13 +86,12 @@ void StreamReceiver::take_piece(Peer& peer, const Received& in, const Frame& fra
   got.message->part = part;
   got.message->flags = SLUICE_PART;
   if ((frame.flags & frame_flag::kLastPart) != 0) got.message->flags |= SLUICE_LAST;
-  input.early.emplace_back(part, std::move(got.message));
-  deliver_chunks(*request);
+  deliver_chunks(*request, input.put_in_order(std::move(got.message)));
 }
 
-void StreamReceiver::deliver_chunks(Request& request) {
+void StreamReceiver::deliver_chunks(Request& request, MessagePtr part) {
   Input& input = *request.input;
-  while (MessagePtr part = input.take_next()) {
+  for (; part; part = input.take_next()) {
     input.has_ended = (part->flags & SLUICE_LAST) != 0;
     input.is_awaited = false;
     if (input.is_joined) {
@@ -182,7 +184,7 @@ bool StreamReceiver::join(MessagePtr& first) {
   for (const MessagePtr& part : input->parts)
     input->bytes += part->size;
   requests_.joiner().add(input->bytes);
-  deliver_chunks(*request);
+  deliver_chunks(*request, nullptr);
   return true;
 }
 

@@ -65,6 +65,8 @@ void FrameWriter::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* 
       inputs_.router.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
       (peer == nullptr ? 0 : peer->requested_timeout_s() << agent_feature::kPatienceShift);
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
+  if (kind == FrameKind::kAck && (options.features & agent_feature::kShared) != 0)
+    f.transfer.set(peers_.allowance());
   if (peer == nullptr || peer->incarnation() == 0) f.map.set(features);
   if (peer == nullptr) return;
   f.next.set(peer->acks().packets().next());
@@ -120,6 +122,8 @@ Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f,
                               std::uint64_t now_ns) {
   const Outgoing& message = *piece.message;
   f.flags = peer.supported_flags(message.flags);
+  if ((message.flags & frame_flag::kPart) != 0 && peer.sender().path().is_scaled())
+    f.flags |= frame_flag::kScaled;
   f.message_type.set(message.type);
   f.packet.set(piece.packet);
   f.transfer.set(message.transfer);

@@ -2,6 +2,7 @@
 // and the pacing allow. Small messages to one peer can share a datagram. Has no clock; one thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -46,6 +47,11 @@ class FrameWriter {
 
   // Notes that an optimisation depends on the router's terms (sluice/wire/terms.hpp).
   void request_terms() noexcept { needs_terms_ = true; }
+  // Asks the driver to keep the terms valid until this time, also while the agent sends nothing.
+  void keep_terms(std::uint64_t until_ns) noexcept {
+    terms_until_ns_ = std::max(terms_until_ns_, until_ns);
+  }
+  std::uint64_t terms_until_ns() const noexcept { return terms_until_ns_; }
   // Returns whether the terms were requested since the last call, so that the driver renews them.
   bool take_terms_request() noexcept { return std::exchange(needs_terms_, false); }
 
@@ -73,6 +79,7 @@ class FrameWriter {
   // How often the terms have prevented coalescing. Every 64th time requests them again.
   std::uint32_t missed_chances_ = 0;
   bool needs_terms_ = false;
+  std::uint64_t terms_until_ns_ = 0;
 };
 
 }  // namespace sluice::agentlib

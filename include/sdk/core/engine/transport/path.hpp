@@ -1,45 +1,62 @@
-// The state of the path to another agent: round-trip time, loss and congestion by RFC 9002
-// (sections 5 to 7: NewReno), and how much the other agent accepts at a time. One thread.
+// The state of the path to another agent: round-trip time and loss by RFC 9002 (sections 5 and 6),
+// and how much may be in flight, given congestion and the other agent's limits. One thread.
 #pragma once
 
 #include <algorithm>
 #include <cstdint>
 
+#include "sdk/core/engine/transport/congestion_window.hpp"
+#include "sdk/core/engine/transport/pacer.hpp"
+#include "sdk/core/engine/transport/path_capacity.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::agentlib {
 
 class Path {
  public:
-  static constexpr std::uint32_t kPiece = 1400;        // about; the unit of all windows
-  static constexpr std::uint32_t kFirst = 8 * kPiece;  // until the other agent is heard
-  static constexpr std::uint32_t kLeast = 2 * kPiece;
-  static constexpr std::uint32_t kMost = 64 << 20;
+  static constexpr std::uint32_t kPiece = 1400;  // about the size of a fragment
 
-  std::uint32_t window() const noexcept { return std::min(window_, std::max(credit_, kPiece)); }
-  void set_credit(std::uint16_t kib) noexcept { credit_ = std::uint32_t{kib} << 10; }
+  std::uint32_t window() const noexcept { return std::min(congestion_.bytes(), flow_window()); }
+  // The credit is the share of the other agent's socket buffer.
+  void set_credit(std::uint16_t kib) noexcept {
+    credit_ = std::max(std::uint32_t{kib} << 10, kPiece);
+  }
+  // The allowance is the share of its memory for data in transit. Earlier releases state none.
+  void set_allowance(std::uint64_t bytes) noexcept {
+    allowance_ =
+        static_cast<std::uint32_t>(std::min<std::uint64_t>(bytes, CongestionWindow::kMaxBytes));
+  }
+  bool has_allowance() const noexcept { return allowance_ != 0; }
+  // Returns whether the windows grow beyond their fixed sizes.
+  bool is_scaled() const noexcept { return capacity_.is_long() && has_allowance(); }
+  // Returns how many messages or chunks may be in flight beyond the fixed limits.
+  std::uint32_t extra_messages() const noexcept {
+    return has_allowance() ? capacity_.packets() : 0;
+  }
+  std::uint32_t extra_bytes() const noexcept { return std::min(capacity_.bytes(), allowance_); }
+  PathCapacity& capacity() noexcept { return capacity_; }
+  CongestionWindow& congestion() noexcept { return congestion_; }
+  Pacer::Rate pacing_rate() const noexcept {
+    constexpr std::uint32_t kMaxBurstBytes = 128 << 10;
+    const std::uint64_t bytes = window();
+    return {congestion_.is_in_slow_start() ? 2 * bytes : bytes + (bytes / 4),
+            std::min(round_trip_ns(), kLongestNs),
+            std::clamp(credit_ / 2, 2 * kPiece, kMaxBurstBytes)};
+  }
+  // Returns whether so many bytes in flight justify a larger congestion window.
+  bool is_filled_by(std::uint32_t bytes) const noexcept {
+    return (congestion_.is_in_slow_start() ? 2 * bytes : bytes + kPiece) >= window();
+  }
 
   void acknowledged(std::uint32_t bytes, bool was_full) noexcept {
     tries_ = 0;
     alone_ -= std::min(alone_, bytes);
-    if (!was_full) return;
-    const std::uint64_t more =
-        window_ < threshold_ ? bytes : std::uint64_t{kPiece} * bytes / window_;
-    window_ = static_cast<std::uint32_t>(std::min<std::uint64_t>(window_ + more, kMost));
-  }
-  void lost() noexcept {
-    threshold_ = std::max(window_ / 2, kLeast);
-    window_ = threshold_;
+    if (was_full && congestion_.bytes() < 2 * flow_window())
+      congestion_.grow(bytes, round_trip_ns());
   }
   // Call remember() before a loss, and restore() if it proves false.
-  void remember() noexcept {
-    window_before_ = window_;
-    threshold_before_ = threshold_;
-  }
-  void restore() noexcept {
-    window_ = std::max(window_, window_before_);
-    threshold_ = std::max(threshold_, threshold_before_);
-  }
+  void remember() noexcept { before_loss_ = congestion_; }
+  void restore() noexcept { congestion_.restore(before_loss_); }
   // A packet that counted as lost was acknowledged after this time. From then on, only time tells
   // a loss (RFC 8985, 6.2).
   void reordered(std::uint64_t after_ns) noexcept {
@@ -52,13 +69,6 @@ class Path {
     reorder_ns_ = reorder_ns_ < kNsPerMs / 4 ? 0 : reorder_ns_ - reorder_ns_ / 16;
   }
   bool reorders() const noexcept { return reorder_ns_ != 0; }
-  // Nothing has arrived for several timeouts (RFC 9002, 7.6).
-  void collapsed() noexcept { window_ = kLeast; }
-  // The losses had another cause than congestion.
-  void start_again() noexcept {
-    threshold_ = kMost;
-    window_ = std::max(window_, kFirst);
-  }
   // The round trip to assume until one is measured (RFC 9002, 6.2.2).
   void guess(std::uint64_t round_trip_ns) noexcept {
     latest_us_ = static_cast<std::uint32_t>(
@@ -102,7 +112,7 @@ class Path {
     ++tries_;
     if (tries_ != 2) return;
     alone_ = next_alone_;
-    next_alone_ = std::min(2 * next_alone_, kMost);
+    next_alone_ = std::min(2 * next_alone_, CongestionWindow::kMaxBytes);
   }
   // Whether datagrams of the same size may be joined for the kernel. Some virtual interfaces lose
   // joined datagrams, so after two timeouts they are sent one by one until enough bytes have
@@ -124,12 +134,14 @@ class Path {
   static constexpr std::uint64_t kLongestNs = 2 * kNsPerSecond;
   static constexpr std::uint64_t kMostReorderNs = 25 * kNsPerMs;  // on a short path
 
+  std::uint32_t flow_window() const noexcept { return credit_ + extra_bytes(); }
+
+  CongestionWindow congestion_;
+  CongestionWindow before_loss_;
+  PathCapacity capacity_;
   std::uint64_t reorder_ns_ = 0;  // by which packets may be late
-  std::uint32_t window_before_ = 0;
-  std::uint32_t threshold_before_ = 0;
-  std::uint32_t window_ = kFirst;
-  std::uint32_t threshold_ = kMost;
-  std::uint32_t credit_ = kFirst;
+  std::uint32_t credit_ = CongestionWindow::kInitialBytes;
+  std::uint32_t allowance_ = 0;
   std::uint32_t smooth_us_ = 0;  // 0: not measured yet
   std::uint32_t latest_us_ = kLeastGuessUs;
   std::uint32_t vary_us_ = 0;

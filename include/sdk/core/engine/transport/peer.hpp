@@ -9,6 +9,7 @@
 #include <memory>
 #include <utility>
 
+#include "sdk/core/engine/common/chunks.hpp"
 #include "sdk/core/engine/common/limits.hpp"
 #include "sdk/core/engine/common/peer_identity.hpp"
 #include "sdk/core/engine/transport/acknowledgements.hpp"
@@ -67,7 +68,7 @@ class Peer {
   // Returns whether the next fragment must still wait. If so, next_ns() includes the wait's end.
   bool wait_for_pacing(std::uint64_t now_ns) noexcept {
     pacing_.is_waiting = now_ns < pacing_.next_ns;
-    return pacing_.is_waiting;
+    return pacing_.is_waiting || sender_.waits_for_pacer(now_ns);
   }
 
   // Returns who has sent the latest frame, or null if that frame was plaintext.
@@ -99,6 +100,21 @@ class Peer {
   bool knows_features() const noexcept { return knows_features_; }
   // `feature` is an agent_feature.
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
+  // Reads the peer's limits from a frame. Only acknowledgement frames state the allowance, and
+  // quick replies replace those, so a busy long path asks for one.
+  void take_limits(const Frame& frame) noexcept {
+    Path& path = sender_.path();
+    path.set_credit(frame.credit.get());
+    if (frame.kind() == FrameKind::kAck) {
+      path.set_allowance(frame.transfer.get());
+      knows_allowance_ = true;
+    } else if (!knows_allowance_ && path.capacity().packets() >= limits::kMaxChunksInFlight) {
+      request_probe();
+    }
+  }
+  ChunkWindow chunk_window() const noexcept {
+    return {sender_.path().extra_messages(), sender_.path().extra_bytes()};
+  }
   // Returns the frame flags without those that the peer's current process does not understand. The
   // peer may have restarted with an older release since a message was queued.
   std::uint8_t supported_flags(std::uint8_t flags) const noexcept {
@@ -211,6 +227,7 @@ class Peer {
   std::uint32_t requested_timeout_s_ = 0;
   std::uint8_t echoes_ = 0;  // echo replies from a peer that has never sent a frame
   bool knows_features_ = false;
+  bool knows_allowance_ = false;
   bool owes_replies_ = false;
   Pending pending_;
   Pacing pacing_;

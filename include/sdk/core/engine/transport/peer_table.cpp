@@ -76,4 +76,9 @@ std::uint16_t PeerTable::credit() const noexcept {
   return static_cast<std::uint16_t>(std::clamp<std::uint32_t>(kib, 3, UINT16_MAX));
 }
 
+std::uint64_t PeerTable::allowance() const noexcept {
+  const std::uint64_t free = memory_.limit() - std::min(memory_.limit(), memory_.used());
+  return (free / 2 / std::max(expected_senders_, 1U)) + 1;
+}
+
 }  // namespace sluice::agentlib

@@ -66,8 +66,10 @@ class PeerTable {
   // Returns a peer whose timer has expired, or null. Schedule or remove that peer afterwards.
   Peer* take_due(std::uint64_t now_ns) { return timers_.take_due(now_ns); }
 
-  // Returns how many KiB each peer may have in flight to this agent.
+  // Returns each peer's share of the socket's buffer, in KiB.
   std::uint16_t credit() const noexcept;
+  // Returns how many bytes each peer may have in transit beyond its credit. It is never 0.
+  std::uint64_t allowance() const noexcept;
 
  private:
   // A peer with its timer and this table's flags.
@@ -83,7 +85,7 @@ class PeerTable {
   void rotate();
 
   const EngineInputs& inputs_;
-  MemoryBudget& memory_;  // is only passed to new peers, for their incoming messages
+  MemoryBudget& memory_;
   std::unordered_map<Id, std::unique_ptr<Entry>, IdHash> peers_;
   mutable Peer* last_found_ = nullptr;
   Timers<Entry> timers_;

@@ -108,7 +108,7 @@ Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame,
 void PeerTransport::take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
                                          std::uint64_t now_ns, Sender::Arrived& arrived) {
   peer.note_recognition(frame.heard.get() != 0 ? envelope.timestamp_ns.get() : 0);
-  peer.sender().path().set_credit(frame.credit.get());
+  peer.take_limits(frame);
   peer.sender().acknowledge(frame.next.get(), frame.map.get(), now_ns, arrived);
 }
 
@@ -123,6 +123,7 @@ Outgoing* PeerTransport::take_refusal(Peer& peer, const Frame& frame, std::uint6
   Outgoing* message = sender.deny(frame.offset.get(), false);
   if (message == nullptr || reason == RefuseReason::kRestarted) return nullptr;
   if (reason != RefuseReason::kBusy) return message;
+  sender.path().capacity().reset();
   if (message->source == nullptr) {
     sender.hold_part(*message, now_ns);
     return nullptr;

@@ -46,6 +46,7 @@ class PeerTransport {
   PeerTable& peers() noexcept { return peers_; }
   const PeerTable& peers() const noexcept { return peers_; }
   FrameWriter& writer() noexcept { return writer_; }
+  const FrameWriter& writer() const noexcept { return writer_; }
   Refusals& refusals() noexcept { return refusals_; }
   DatagramLimit& size_limit() noexcept { return size_limit_; }
   Throttle& throttle() noexcept { return throttle_; }

@@ -114,7 +114,7 @@ std::vector<std::uint64_t> Reassembler::expire(std::uint64_t timeout_ns, std::ui
 }
 
 void Reassembler::abandon(std::uint64_t transfer) {
-  if (abandoned_.size() >= TransferWindow::kTransfers) abandoned_.erase(abandoned_.begin());
+  if (abandoned_.size() >= TransferWindow::kScaledTransfers) abandoned_.erase(abandoned_.begin());
   abandoned_.push_back(transfer);
   finish(transfer);
 }

@@ -91,7 +91,7 @@ class Reassembler {
   std::vector<std::uint64_t> expire(std::uint64_t timeout_ns, std::uint64_t now_ns);
 
   // Records that a transfer was delivered or cancelled, so that later copies are ignored.
-  void finish(std::uint64_t transfer) noexcept {
+  void finish(std::uint64_t transfer) {
     finished_[window_of(transfer)].add(transfer & ~kCallTransfer);
   }
   // Returns whether the transfer was finished or abandoned, or is too old to be remembered.
@@ -108,7 +108,8 @@ class Reassembler {
   bool is_abandoned(std::uint64_t transfer) const noexcept;
   // Forgets the finished and abandoned transfers. Call this when the peer has restarted.
   void forget_transfers() noexcept {
-    finished_ = {};
+    for (TransferWindow& window : finished_)
+      window.clear();
     abandoned_.clear();
   }
 
@@ -145,8 +146,9 @@ class Reassembler {
   MemoryBudget& memory_;
   const std::shared_ptr<const PeerIdentity>& identity_;
   std::vector<Incoming> partial_;
-  std::array<TransferWindow, 2> finished_;  // the latest 256 transfers of each number space
-  std::vector<std::uint64_t> abandoned_;    // the latest 256 abandoned transfers
+  std::array<TransferWindow, 2> finished_{TransferWindow(TransferWindow::kScaledTransfers),
+                                          TransferWindow()};
+  std::vector<std::uint64_t> abandoned_;  // the latest abandoned transfers
 };
 
 }  // namespace sluice::agentlib

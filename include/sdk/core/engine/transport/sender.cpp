@@ -63,7 +63,10 @@ void Sender::queue(Outgoing& message) {
 }
 
 void Sender::begin_waiting() {
-  while (!waiting_.empty() && numbers_.may_begin()) {
+  // Messages take turns, so too many at once would all stay incomplete at the receiver.
+  while (
+      !waiting_.empty() &&
+      numbers_.may_begin(ready_.size() < TransferWindow::kTransfers ? path_.extra_messages() : 0)) {
     Outgoing& message = *waiting_.pop();
     message.transfer = numbers_.begin();
     message.begun = true;
@@ -110,6 +113,7 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
   while (!ready_.empty()) {
     Outgoing& message = *ready_.pop();
     message.queued = false;
+    if (exceeds_span(message)) hold_longer(message, now_ns);
     if (message.hold_ns > now_ns) continue;  // advance() queues it again
     if (!message.lost.empty()) {
       Range& range = message.lost.back();
@@ -152,8 +156,9 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
   };
   const Outgoing& head = *first.message;
   const Outgoing& next = *ready_.front();
-  return next.sent == 0 && next.hold_ns <= now_ns && is_plain(next) && is_plain(head) &&
-         !first.is_repeated && first.bytes.to - first.bytes.from == head.payload.size() &&
+  return next.sent == 0 && next.hold_ns <= now_ns && !exceeds_span(next) && is_plain(next) &&
+         is_plain(head) && !first.is_repeated &&
+         first.bytes.to - first.bytes.from == head.payload.size() &&
          next.priority == head.priority && next.key == head.key &&
          (lanes_.empty() || !next.is_ordered || next.is_leader) &&
          std::uint64_t{used} + sizeof(Frame) + next.payload.size() <=
@@ -205,6 +210,7 @@ Sender::Piece Sender::enter(const Sent& sent) {
   ++sent.message->in_flight;
   sent.message->last_packet = next_packet_;
   in_flight_bytes_ += sent.bytes.to - sent.bytes.from + kOverhead;
+  pacer_.note_sent(sent.bytes.to - sent.bytes.from + kOverhead);
   log_.push(sent);
   return {sent.message, next_packet_++, sent.bytes};
 }
@@ -272,7 +278,7 @@ void Sender::clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t
 
 void Sender::note_congestion(std::uint32_t packet) {
   if (packets_between(recovery_, packet) < 0 && recovery_ != 0) return;
-  path_.lost();
+  path_.congestion().shrink();
   recovery_ = next_packet_;
 }
 
@@ -288,6 +294,35 @@ Sender::Sent* Sender::find(std::uint32_t packet) noexcept {
   return sent.message == nullptr ? nullptr : &sent;
 }
 
+inline bool Sender::settle_acknowledged(std::size_t newest, std::uint64_t map,
+                                        std::uint64_t now_ns) {
+  const std::uint32_t before = in_flight_bytes_;
+  std::uint32_t packets = 0;
+  bool has_gaps = false;
+  for (std::size_t i = 0; i <= newest; ++i) {
+    Sent& sent = log_[i];
+    Outgoing* message = sent.message;
+    if (message == nullptr) continue;
+    const std::size_t age = newest - i;
+    if (age >= 64 || (map >> age & 1) == 0) {
+      has_gaps = true;
+      continue;
+    }
+    ++packets;
+    size_.arrived(datagram_bytes(sent), sent.time_ns);
+    settle(sent);
+    if (sent.is_sounding) continue;
+    message->heard_ns = progress_ns_ = now_ns;
+    message->holds = 0;
+    if (is_complete(*message)) complete_.push_back(message);
+  }
+  if (packets == 0) return has_gaps;
+  if (path_.is_filled_by(before)) filled_until_ = next_packet_;
+  path_.capacity().note_acknowledged(before - in_flight_bytes_, packets, now_ns);
+  path_.acknowledged(before - in_flight_bytes_, next_packet_ - filled_until_ < log_.size());
+  return has_gaps;
+}
+
 void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns,
                          Arrived& arrived) {
   if (map == 0) return;
@@ -295,29 +330,10 @@ void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t no
   if (!probed_.empty() && packets_between(next, next_packet_) >= 0) take_probed(next, map, now_ns);
   const std::uint32_t newest_age = next_packet_ - next;  // 0: the last packet that was sent
   if (newest_age < log_.size()) {
-    const bool was_full = in_flight_bytes_ + Path::kPiece >= path_.window();
     const std::size_t newest = log_.size() - 1 - newest_age;
-    if (log_[newest].message != nullptr) path_.measured(now_ns - log_[newest].time_ns);
-    bool has_gaps = false;
-    for (std::size_t i = 0; i <= newest; ++i) {
-      Sent& sent = log_[i];
-      Outgoing* message = sent.message;
-      if (message == nullptr) continue;
-      const std::size_t age = newest - i;
-      if (age >= 64 || (map >> age & 1) == 0) {
-        has_gaps = true;
-        continue;
-      }
-      path_.acknowledged(sent.bytes.to - sent.bytes.from + kOverhead, was_full);
-      size_.arrived(datagram_bytes(sent), sent.time_ns);
-      settle(sent);
-      if (sent.is_sounding) continue;
-      message->heard_ns = progress_ns_ = now_ns;
-      message->holds = 0;
-      if (is_complete(*message)) complete_.push_back(message);
-    }
+    if (log_[newest].message != nullptr) measure(log_[newest], now_ns);
     sounds_ = false;
-    if (has_gaps) {
+    if (settle_acknowledged(newest, map, now_ns)) {
       if (loss_ns_ == kNever || packets_between(highest_, next - 1) > 0) highest_ = next - 1;
       find_losses(now_ns);
     }
@@ -341,7 +357,7 @@ void Sender::take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t no
     const auto& [sent, packet] = probed_[done];
     const std::uint32_t age = next - 1 - packet;
     if (age < 64 && (map >> age & 1) != 0) {
-      if (age == 0) path_.measured(now_ns - sent.time_ns);
+      if (age == 0) measure(sent, now_ns);
       confirm(sent, now_ns);
       continue;
     }
@@ -349,7 +365,7 @@ void Sender::take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t no
     first_lost_ns = std::min(first_lost_ns, sent.time_ns);
     is_persistent = sent.time_ns > first_lost_ns + kPersistent * path_.first_timeout_ns();
   }
-  if (is_persistent && path_.is_measured()) path_.collapsed();
+  if (is_persistent && path_.is_measured()) path_.congestion().collapse();
   probed_.erase(probed_.begin(), probed_.begin() + static_cast<std::ptrdiff_t>(done));
 }
 
@@ -388,7 +404,7 @@ void Sender::find_losses(std::uint64_t now_ns) {
   }
   forget_settled();
   if (!size_.narrow(now_ns)) return;
-  path_.start_again();
+  path_.congestion().restart();
   recovery_ = next_packet_;
 }
 
@@ -454,11 +470,12 @@ Outgoing* Sender::find_message(std::uint32_t packet) const noexcept {
 }
 
 std::uint64_t Sender::next_ns() const noexcept {
-  if (log_.empty()) return held_ns_;
-  return std::min({held_ns_, loss_ns_, overdue_ns()});
+  if (log_.empty()) return std::min(held_ns_, pacer_.next_ns());
+  return std::min({held_ns_, pacer_.next_ns(), loss_ns_, overdue_ns()});
 }
 
 bool Sender::advance(std::uint64_t now_ns) {
+  pacer_.advance(now_ns);
   if (now_ns >= held_ns_) {
     held_ns_ = kNever;
     for (const auto& message : messages_) {
@@ -466,7 +483,8 @@ bool Sender::advance(std::uint64_t now_ns) {
         held_ns_ = std::min(held_ns_, message->hold_ns);
       } else if (message->hold_ns != 0) {
         message->hold_ns = 0;
-        if (!message->lost.empty() || message->next < message->payload.size()) queue(*message);
+        if (message->sent == 0 || !message->lost.empty() || message->next < message->payload.size())
+          queue(*message);
       }
     }
   }

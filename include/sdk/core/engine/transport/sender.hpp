@@ -149,6 +149,14 @@ class Sender {
 
   // The next piece of at most `most` bytes, or nullopt if there is none or the window is full.
   std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns);
+  // Returns whether the pacer delays the next datagram. If so, next_ns() includes the wait's end.
+  bool waits_for_pacer(std::uint64_t now_ns) noexcept {
+    if (!path_.is_scaled() || probes_ != 0 || (ready_.empty() && waiting_.empty()) ||
+        pacer_.admits(path_.pacing_rate(), now_ns))
+      return false;
+    filled_until_ = next_packet_;
+    return true;
+  }
   // Whether next() would give a whole message that fits behind `first`, whose datagram has `used`
   // of `most` bytes. Only messages that are sent for the first time share one.
   bool has_follower(const Piece& first, std::uint32_t used, std::uint32_t most,
@@ -250,6 +258,16 @@ class Sender {
   std::uint64_t overdue_ns() const noexcept {
     return std::max(log_.front().time_ns, timed_out_ns_) + path_.timeout_ns();
   }
+  // Returns whether the receiver could mistake older open transfers for finished ones after this
+  // message. That can happen when it has restarted, possibly with an earlier release.
+  bool exceeds_span(const Outgoing& message) const noexcept {
+    return !path_.has_allowance() && message.is_numbered() &&
+           message.transfer - numbers_.oldest() >= TransferWindow::kTransfers;
+  }
+  void measure(const Sent& acknowledged, std::uint64_t now_ns) noexcept {
+    path_.measured(now_ns - acknowledged.time_ns);
+    path_.capacity().note_round_trip(now_ns - acknowledged.time_ns, now_ns);
+  }
   void queue(Outgoing& message);
   void begin_waiting();
   bool pass_lane(Outgoing& message, bool is_last_piece);
@@ -263,6 +281,8 @@ class Sender {
     return std::max(sent.bytes.to - sent.bytes.from, sent.shared_bytes) + head_bytes_ +
            (sent.message != nullptr ? sent.message->options_at(sent.bytes.from) : 0);
   }
+  // Settles the acknowledged packets up to this index of the log. Returns whether any is missing.
+  bool settle_acknowledged(std::size_t newest, std::uint64_t map, std::uint64_t now_ns);
   void take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
   void confirm(const Sent& probed, std::uint64_t now_ns);
   void find_losses(std::uint64_t now_ns);
@@ -297,6 +317,7 @@ class Sender {
   std::uint32_t highest_ = 0;       // packet that was acknowledged
   std::uint64_t loss_ns_ = kNever;  // when a packet before that one counts as lost
   std::uint32_t in_flight_bytes_ = 0;
+  std::uint32_t filled_until_ = next_packet_;  // The packets before it have filled the window.
   std::uint32_t turn_bytes_ = 0;
   std::uint32_t recovery_ = 0;       // losses below this packet have been answered already
   std::uint32_t probes_ = 0;         // packets that may be sent beyond the window
@@ -304,6 +325,7 @@ class Sender {
   std::uint64_t timed_out_ns_ = 0;   // the last timeout
   std::vector<Outgoing*> complete_;  // only during acknowledge()
   Path path_;
+  Pacer pacer_;
   PathSize size_;
 };
 

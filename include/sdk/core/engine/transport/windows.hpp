@@ -2,10 +2,11 @@
 // transfer numbers, so that no transfer is handled twice. Plain values; one thread.
 #pragma once
 
-#include <array>
-#include <bit>
-#include <cstddef>
+#include <algorithm>
 #include <cstdint>
+#include <vector>
+
+#include "sdk/core/engine/common/fifo.hpp"
 
 namespace sluice::agentlib {
 
@@ -36,45 +37,59 @@ class PacketWindow {
   std::uint64_t map_ = 0;
 };
 
-// The transfers that are finished. Remembers kTransfers numbers and treats lower ones as finished,
+// The transfers that are finished. Remembers `span` numbers and treats lower ones as finished,
 // because a sender's open transfers are never further apart.
 class TransferWindow {
  public:
+  // The spans on which senders rely without and with an allowance; see Path.
   static constexpr std::uint64_t kTransfers = 256;
+  static constexpr std::uint64_t kScaledTransfers = 8192;
+
+  explicit TransferWindow(std::uint64_t span = kTransfers) noexcept : span_(span) {}
 
   bool has(std::uint64_t transfer) const noexcept {
     if (transfer > highest_) return false;
-    const std::uint64_t age = highest_ - transfer;
-    return age >= kTransfers || (words_[age / 64] >> age % 64 & 1) != 0;
+    const auto gap = std::ranges::lower_bound(gaps_, transfer, {}, &Gap::last);
+    return has_left(transfer) || gap == gaps_.end() || transfer < gap->first;
   }
   // Whether the number is so low that it is no longer remembered.
   bool has_left(std::uint64_t transfer) const noexcept {
-    return transfer < highest_ && highest_ - transfer >= kTransfers;
+    return transfer < highest_ && highest_ - transfer >= span_;
   }
-  void add(std::uint64_t transfer) noexcept {
-    if (transfer > highest_) {
-      shift(transfer - highest_);
-      highest_ = transfer;
+  void add(std::uint64_t transfer) {
+    if (transfer <= highest_) return fill_gap(transfer);
+    if (transfer != highest_ + 1) {
+      // Forgotten gaps are erased only when they fill half of the list, which keeps this cheap.
+      const auto middle = gaps_.begin() + (std::ssize(gaps_) / 2);
+      if (!gaps_.empty() && has_left(middle->last)) gaps_.erase(gaps_.begin(), middle + 1);
+      gaps_.push_back({highest_ + 1, transfer - 1});
     }
-    const std::uint64_t age = highest_ - transfer;
-    if (age < kTransfers) words_[age / 64] |= std::uint64_t{1} << age % 64;
+    highest_ = transfer;
+  }
+  void clear() noexcept {
+    highest_ = 0;
+    gaps_.clear();
   }
 
  private:
-  void shift(std::uint64_t by) noexcept {
-    if (by >= kTransfers) {
-      words_ = {};
-      return;
-    }
-    for (; by >= 64; by -= 64)
-      words_ = {0, words_[0], words_[1], words_[2]};
-    if (by == 0) return;
-    for (std::size_t i = words_.size(); i-- > 0;)
-      words_[i] = words_[i] << by | (i == 0 ? 0 : words_[i - 1] >> (64 - by));
+  // Consecutive transfers that are not finished.
+  struct Gap {
+    std::uint64_t first = 0;
+    std::uint64_t last = 0;
+  };
+
+  void fill_gap(std::uint64_t transfer) {
+    if (has(transfer)) return;
+    const auto gap = std::ranges::lower_bound(gaps_, transfer, {}, &Gap::last);
+    const Gap below{gap->first, transfer - 1};
+    gap->first = transfer + 1;
+    const auto above = gap->first > gap->last ? gaps_.erase(gap) : gap;
+    if (below.first <= below.last) gaps_.insert(above, below);
   }
 
+  std::uint64_t span_;
   std::uint64_t highest_ = 0;
-  std::array<std::uint64_t, kTransfers / 64> words_{};  // bit n: highest_ - n
+  std::vector<Gap> gaps_;  // in rising order, all below `highest_`
 };
 
 // Numbers the transfers of a sender, and decides when the next transfer may begin.
@@ -82,28 +97,30 @@ class TransferNumbers {
  public:
   explicit TransferNumbers(std::uint64_t first) : next_(first), oldest_(first) {}
 
-  bool may_begin() const noexcept { return next_ - oldest_ < TransferWindow::kTransfers; }
+  // `extra` is Path::extra_messages().
+  bool may_begin(std::uint32_t extra = 0) const noexcept {
+    return next_ - oldest_ <
+           std::min(TransferWindow::kTransfers + extra, TransferWindow::kScaledTransfers);
+  }
   std::uint64_t begin() noexcept { return next_++; }
-  void end(std::uint64_t transfer) noexcept {
-    ended_[transfer / 64 % ended_.size()] |= std::uint64_t{1} << transfer % 64;
-    while (oldest_ < next_ && take_ended(oldest_))
+  void end(std::uint64_t transfer) {
+    if (transfer == oldest_ && ended_.empty()) {
       ++oldest_;
+      return;
+    }
+    while (ended_.size() <= transfer - oldest_)
+      ended_.push(0);
+    ended_[transfer - oldest_] = 1;
+    for (; !ended_.empty() && ended_.front() != 0; ++oldest_)
+      ended_.drop_front();
   }
   std::uint64_t next() const noexcept { return next_; }
   std::uint64_t oldest() const noexcept { return oldest_; }
 
  private:
-  bool take_ended(std::uint64_t transfer) noexcept {
-    std::uint64_t& word = ended_[transfer / 64 % ended_.size()];
-    const std::uint64_t bit = std::uint64_t{1} << transfer % 64;
-    const bool was = (word & bit) != 0;
-    word &= ~bit;
-    return was;
-  }
-
   std::uint64_t next_;
-  std::uint64_t oldest_;  // that has not ended
-  std::array<std::uint64_t, TransferWindow::kTransfers / 64> ended_{};
+  std::uint64_t oldest_;      // that has not ended
+  Fifo<std::uint8_t> ended_;  // whether each transfer from `oldest_` on has ended
 };
 
 }  // namespace sluice::agentlib

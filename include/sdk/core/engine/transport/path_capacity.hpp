@@ -1,0 +1,62 @@
+// Estimates how much data a path holds in transit: what the receiver acknowledges within one round
+// trip without queues. The fixed windows limit what may wait at the receiver, and this amount is
+// added to them. It shrinks when the receiver reads more slowly. Has no clock; one thread.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+#include "sluice/base/clock.hpp"
+
+namespace sluice::agentlib {
+
+class PathCapacity {
+ public:
+  // On a shorter path, the time goes into processing, and the fixed windows cover it.
+  static constexpr std::uint64_t kLongPathNs = kNsPerMs / 2;
+
+  bool is_long() const noexcept { return base_ns_ >= kLongPathNs; }
+  // Both estimates exceed the measurement, so that the rate can grow. They are 0 on a short path.
+  std::uint32_t bytes() const noexcept { return peak_.bytes + (peak_.bytes / 2); }
+  std::uint32_t packets() const noexcept { return 2 * peak_.packets; }
+
+  // Keeps the shortest round trip of the last two periods, because a path can become longer.
+  void note_round_trip(std::uint64_t round_trip_ns, std::uint64_t now_ns) noexcept {
+    constexpr std::uint64_t kPeriodNs = 5 * kNsPerSecond;
+    if (now_ns >= period_end_ns_) {
+      period_end_ns_ = now_ns + kPeriodNs;
+      base_ns_ = period_base_ns_;
+      period_base_ns_ = round_trip_ns;
+    }
+    period_base_ns_ = std::min(period_base_ns_, round_trip_ns);
+    base_ns_ = std::min(base_ns_, round_trip_ns);
+  }
+  void note_acknowledged(std::uint32_t bytes, std::uint32_t packets,
+                         std::uint64_t now_ns) noexcept {
+    if (!is_long()) return reset();
+    if (now_ns >= round_start_ns_ + base_ns_) {
+      round_start_ns_ = now_ns;
+      round_ = {};
+      peak_ = {peak_.bytes - (peak_.bytes / 8), peak_.packets - (peak_.packets / 8)};
+    }
+    round_ = {round_.bytes + bytes, round_.packets + packets};
+    peak_ = {std::max(peak_.bytes, round_.bytes), std::max(peak_.packets, round_.packets)};
+  }
+  // Call this when the receiver has no room.
+  void reset() noexcept { peak_ = round_ = {}; }
+
+ private:
+  struct Amount {
+    std::uint32_t bytes = 0;
+    std::uint32_t packets = 0;
+  };
+
+  std::uint64_t base_ns_ = 0;  // the round trip without queues, or 0 if it is not measured
+  std::uint64_t period_base_ns_ = UINT64_MAX;
+  std::uint64_t period_end_ns_ = 0;
+  std::uint64_t round_start_ns_ = 0;
+  Amount round_;  // what was acknowledged in the current round trip
+  Amount peak_;   // the largest amount of recent round trips
+};
+
+}  // namespace sluice::agentlib
