@@ -245,6 +245,16 @@ class Calls {
   Pending batch_send(const std::string& to, std::string_view data, const CallOptions& options) {
     return submit(to, data, options, SLUICE_BATCH);
   }
+  // These save a round trip to a capability (see SLUICE_EAGER). After eager_stream(),
+  // Pending::read() returns the reply in parts.
+  Pending eager_request(const std::string& to, std::string_view data,
+                        const CallOptions& options = {}) {
+    return submit(to, data, options, SLUICE_ANSWER_WANTED | SLUICE_EAGER);
+  }
+  Pending eager_stream(const std::string& to, std::string_view data,
+                       const CallOptions& options = {}) {
+    return submit(to, data, options, SLUICE_ANSWER_WANTED | SLUICE_EAGER | SLUICE_PART);
+  }
   // Sends a message in parts: `first`, then those of Pending::write(), up to Pending::end().
   Pending begin_request(const std::string& to, std::string_view first, Timeout timeout = {}) {
     return begin_request(to, first, CallOptions{timeout});

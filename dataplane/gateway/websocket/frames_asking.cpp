@@ -38,6 +38,8 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
       is_valid = text || read(value, ask.conversation);
     } else if (name == "repeatable") {
       ask.repeatable = value.is_true();
+    } else if (name == "eager") {
+      ask.eager = value.is_true();
     } else if (name == "final") {
       ask.is_final = value.is_true();
     } else if (name == "trace") {

@@ -37,7 +37,8 @@ inline constexpr std::uint8_t kError = 16;  // the reply is the text of an error
 inline constexpr std::uint8_t kMore = 32;
 // In a request to a member: its sender has a run, and would send the next one without an offer. In
 // the reply, or in the acknowledgement of a one-way message: it may. Only for agents with
-// agent_feature::kRuns.
+// agent_feature::kRuns. In an offer to one agent that states an allowance: the offer is for the
+// capability in its routing key.
 inline constexpr std::uint8_t kAgain = 64;
 // Its sender has posted it, and does not learn what becomes of it. Only in sealed datagrams.
 inline constexpr std::uint8_t kPost = 0x80;
@@ -52,7 +53,8 @@ inline constexpr std::uint16_t kBatch = 0x100;  // The message has several recor
 // The other bits are the distance to the sender's oldest open transfer. The records wait for the
 // transfers in between.
 constexpr std::uint16_t of(std::uint64_t distance, bool is_batch) noexcept {
-  return static_cast<std::uint16_t>((distance & 0xff) | (is_batch ? kBatch : 0U) | distance >> 8 << 9);
+  return static_cast<std::uint16_t>((distance & 0xff) | (is_batch ? kBatch : 0U) |
+                                    distance >> 8 << 9);
 }
 constexpr std::uint64_t distance(std::uint16_t type) noexcept {
   return (type & 0xffU) | std::uint64_t{type} >> 9 << 8;

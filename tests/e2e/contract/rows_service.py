@@ -28,6 +28,21 @@ async def revoke(s, agent):
 
 # ---- Stop and health.
 
+@row(1, 18, lasts_s=2)
+async def eager_requests_leave_a_draining_replica(s):
+    caller, server = await s.both()
+    other = await s.other_member()
+    calls = []
+    for number in range(16):
+        if number == 8:
+            server.tell("drain")
+        calls.append(caller.echo(eager=True))
+        await calls[-1].done()
+    await server.says("ended")
+    await caller.echo(eager=True).done(sender=other.id)
+    assert [server.has_begun(call) + other.has_begun(call) for call in calls] == [1] * len(calls)
+
+
 @row(18, lasts_s=2)
 async def draining(s):
     caller, server = await s.both(parallel=1)

@@ -207,7 +207,7 @@ void Driver::set_routers(const RouterList& list, std::uint64_t now_ns) {
 std::uint64_t Driver::next_ns() const noexcept {
   return std::min({engine_.next_ns(), session_.next_ns(), routers_[router_].watch.next_ns(),
                    load_due_ns_, silence_.long_ns(), channels_.next_ns(), reporter_.next_ns(),
-                   lookups_due_ns_, publisher_ ? publisher_->next_ns() : kNever});
+                   lookups_due_ns_, terms_due_ns(), publisher_ ? publisher_->next_ns() : kNever});
 }
 
 void Driver::advance(std::uint64_t now_ns) {
@@ -260,7 +260,8 @@ void Driver::send(std::uint64_t now_ns) {
   channels_.handshakes().clear();
   if (now_ns >= reporter_.next_ns()) report_calls(now_ns);
   const bool asks_mtu = mtu_questions_ != 0 && is_registered_;
-  if ((engine_.needs_terms() || asks_mtu) && now_ns >= terms_asked_ns_ + kTermsNs / 2) {
+  if ((engine_.needs_terms() || asks_mtu || terms_due_ns() != kNever) &&
+      now_ns >= terms_asked_ns_ + kTermsNs / 2) {
     if (asks_mtu) --mtu_questions_;
     terms_asked_ns_ = now_ns;
     send_echo(router_, now_ns);
@@ -426,6 +427,11 @@ void Driver::measure_round_trip(std::size_t index, const Envelope& answer, std::
     if (index == router_ && sent_ns <= now_ns) take_terms(answer.sequence.get(), sent_ns);
   }
   engine_.router().round_trip_ns = routers_[router_].watch.round_trip_ns();
+}
+
+std::uint64_t Driver::terms_due_ns() const noexcept {
+  const std::uint64_t due_ns = terms_asked_ns_ + (kTermsNs / 2);
+  return due_ns < engine_.needs_terms_until_ns() ? due_ns : kNever;
 }
 
 void Driver::take_terms(std::uint32_t given, std::uint64_t asked_ns) {

@@ -204,6 +204,8 @@ class Driver {
   // Discards the terms after a change of the path, reads the interface's MTU again, and plans to
   // ask for jumbo frames if it allows them.
   void forget_terms();
+  // Returns when to renew the terms that the engine wants to keep, or kNever.
+  std::uint64_t terms_due_ns() const noexcept;
   // Learns the round trip and the router's id from a reply, and the terms from an echo reply. Sends
   // an echo request for a better sample if the router seems distant.
   void measure_round_trip(std::size_t index, const Envelope& answer, std::uint64_t now_ns);

@@ -180,6 +180,10 @@ class Engine {
   void repeat_all(std::uint64_t now_ns);
   // Returns whether anything has depended on the router's terms since the last call.
   bool needs_terms() noexcept { return transport_.writer().take_terms_request(); }
+  // Returns until when the terms must also be renewed without that.
+  std::uint64_t needs_terms_until_ns() const noexcept {
+    return transport_.writer().terms_until_ns();
+  }
   // Asks an agent for an acknowledgement, which also states its features.
   void probe(const Id& agent, std::uint64_t now_ns) { transport_.probe(agent, now_ns); }
   // The driver and the encryption layer build and refuse frames through this.

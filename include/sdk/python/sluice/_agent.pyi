@@ -34,7 +34,7 @@ class Agent:
     async def request(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                       type: int = ..., priority: int | None = ..., traceparent: str | None = ...,
                       tracestate: str | None = ..., wait: float | None = ..., silence: float | None = ...,
-                      detached: bool = ..., trace: bool = ..., repeatable: bool = ...,
+                      detached: bool = ..., trace: bool = ..., repeatable: bool = ..., eager: bool = ...,
                       batch: bool = ...) -> Message: ...
     async def send(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                    type: int = ..., priority: int | None = ..., traceparent: str | None = ...,
@@ -43,7 +43,7 @@ class Agent:
     def stream(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                type: int = ..., priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
                wait: float | None = ..., silence: float | None = ..., detached: bool = ..., trace: bool = ...,
-               repeatable: bool = ...) -> AsyncGenerator[Message, None]: ...
+               repeatable: bool = ..., eager: bool = ...) -> AsyncGenerator[Message, None]: ...
     def post(self, to: str, payload: object = ..., *, conversation: object = ..., type: int = ...,
              priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
              lifetime: float | None = ..., trace: bool = ...) -> None: ...

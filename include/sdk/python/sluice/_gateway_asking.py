@@ -12,7 +12,7 @@ from ._connection import Connection
 from ._gateway_events import Event, Events
 from ._lane import Lane
 from ._message import (ANSWER_WANTED, AWAITED, EVENT_DELIVERED, EVENT_FAILED, EVENT_PART, EVENT_READY, EVENT_REPLY,
-                       LAST, MORE, PART, REPEATABLE, Error, closed, milliseconds, several_replies)
+                       EAGER, LAST, MORE, PART, REPEATABLE, Error, closed, milliseconds, several_replies)
 from ._options import Options, parent_cancelled
 
 _GRACE_S = 1  # the gateway times a call, and knows more about it; after this much more, it is silent itself
@@ -51,6 +51,8 @@ class Asking(Events):
             raise several_replies()
         if flags & REPEATABLE:
             fields["repeatable"] = True
+        if flags & EAGER:
+            fields["eager"] = True
         parent = None if options is None or options.parent is None else options.parent._message.call
         return self._begin(Call(next(self._ids), flags, fields, milliseconds(timeout)), checked(data), parent)
 

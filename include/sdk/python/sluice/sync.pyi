@@ -38,7 +38,7 @@ class Agent:
     def request(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                 type: int = ..., priority: int | None = ..., traceparent: str | None = ...,
                 tracestate: str | None = ..., wait: float | None = ..., silence: float | None = ...,
-                detached: bool = ..., trace: bool = ..., repeatable: bool = ...) -> Message: ...
+                detached: bool = ..., trace: bool = ..., repeatable: bool = ..., eager: bool = ...) -> Message: ...
     def send(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
              type: int = ..., priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
              wait: float | None = ..., silence: float | None = ..., detached: bool = ...,
@@ -46,7 +46,7 @@ class Agent:
     def stream(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                type: int = ..., priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
                wait: float | None = ..., silence: float | None = ..., detached: bool = ..., trace: bool = ...,
-               repeatable: bool = ...) -> Generator[Message, None, None]: ...
+               repeatable: bool = ..., eager: bool = ...) -> Generator[Message, None, None]: ...
     def send_many(self, to: str, payloads: Iterable[object], timeout: float | None = ..., *, conversation: object = ...,
                   type: int = ..., priority: int | None = ..., traceparent: str | None = ...,
                   tracestate: str | None = ..., wait: float | None = ..., silence: float | None = ...) -> None: ...

@@ -8,7 +8,7 @@ const MESSAGE = ['conversation', 'type', 'priority', 'parent', 'detached', 'trac
 const KNOWN = {
   'connect()': ['routers', 'pass', 'file', 'name', 'maxWaiting', 'openTimeoutMs', 'acceptTimeoutMs', 'closeTimeoutMs',
     'onWarning', 'telemetry', 'https', 'failback'],
-  'a call': ['timeoutMs', 'repeatable', 'waitMs', 'silenceMs', 'signal', ...MESSAGE],
+  'a call': ['timeoutMs', 'repeatable', 'eager', 'waitMs', 'silenceMs', 'signal', ...MESSAGE],
   'post()': ['lifetimeMs', ...MESSAGE],
   'submit()': ['key', 'delayMs', 'attempts', 'attemptTimeoutMs', 'lifetimeMs', 'timeoutMs', 'waitMs', 'signal',
     'conversation', 'type', 'priority', 'parent', 'traceparent', 'tracestate'],

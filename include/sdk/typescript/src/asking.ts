@@ -38,6 +38,8 @@ export interface CallOptions extends MessageOptions {
   timeoutMs?: number;
   /** The request is idempotent: it may be handled twice. */
   repeatable?: boolean;
+  /** Saves a round trip between the gateway and a capability, but fails if the chosen replica has just died. */
+  eager?: boolean;
   /** For an agent or a first member that is not there. Default: 2000. */
   waitMs?: number;
   /** For which either side may be silent, up to an hour. Default: 5000. */
@@ -184,7 +186,8 @@ export class Asking {
         timeout_ms: wholeMs(call.timeLeftMs()), priority: priorityOf(options, parent),
         wait_ms: wholeMs(waitMs || undefined), silence_ms: wholeMs(silenceMs || undefined),
         parent: ofParent && followed?.number, record_bytes: purpose.record_bytes, traceparent: context?.traceparent,
-        tracestate: context?.tracestate, trace: options.trace ? true : undefined, final: purpose.final});
+        tracestate: context?.tracestate, trace: options.trace ? true : undefined, final: purpose.final,
+        eager: options.eager ? true : undefined});
       return true;
     };
     if (parts) void this.#upload(call, parts, start, waitMs);

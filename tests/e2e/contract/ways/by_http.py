@@ -66,8 +66,8 @@ async def call_at(session, url, pass_, order, is_last):
     """Returns False if the next gateway should be asked."""
     (method, path), kind = route_of(order), order.get("kind", "request" if "record" in order else "job")
     query = {**{key: str(int(order[key]) / 1000) for key in TIMES if key in order},
-             **{key: order[key] for key in ("priority", "type", "repeatable", "conversation", "trace", "attempts")
-                if key in order},
+             **{key: order[key] for key in ("priority", "type", "repeatable", "conversation", "trace", "attempts",
+                                            "eager") if key in order},
              "mode": "request" if kind == "stream" else kind}
     headers = {"Authorization": "Bearer " + pass_, "Accept": "text/event-stream" if kind == "stream" else "*/*"}
     headers.update({key: order[key] for key in ("traceparent", "tracestate") if key in order})

@@ -150,6 +150,7 @@ static int begin_call(Order* order, const sluice_message* parent) {
   }
   call.flags |= SLUICE_AWAITED | SLUICE_PATIENT | (in_pieces ? SLUICE_MORE : 0);
   if (field(order, "repeatable")) call.flags |= SLUICE_REPEATABLE;
+  if (field(order, "eager")) call.flags |= SLUICE_EAGER;
   if (!has(order, "kind", "send")) call.flags |= SLUICE_ANSWER_WANTED;
   if (has(order, "kind", "stream")) call.flags |= SLUICE_PART;
   order->call = sluice_submit(agent, &call, &error);

@@ -294,7 +294,8 @@ class Program {
     auto& pending = requests_[order.text("id")];
     if (!order.has("pieces")) {
       return pending = std::make_shared<sluice::Pending>(
-                 agent_.async_request(to, data, options_of(order)));
+                 order.has("eager") ? agent_.eager_request(to, data, options_of(order))
+                                    : agent_.async_request(to, data, options_of(order)));
     }
     const auto piece_at = [&](std::size_t at) {
       return data.substr(at, std::min(data.find(' ', at), data.size()) + 1 - at);

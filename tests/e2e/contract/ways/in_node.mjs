@@ -38,7 +38,7 @@ async function call(order) {
   const payload = order.pieces ? order.data.match(/\S+ ?/g).values() : order.data;
   const options = numbers(order, {timeout: 'timeoutMs', wait: 'waitMs', silence: 'silenceMs', lifetime: 'lifetimeMs',
     priority: 'priority', type: 'type'});
-  for (const flag of ['repeatable', 'detached', 'trace']) if (order[flag]) options[flag] = true;
+  for (const flag of ['repeatable', 'eager', 'detached', 'trace']) if (order[flag]) options[flag] = true;
   options.conversation = order.conversation;
   Object.assign(options, contextOf(order));
   cancellers.set(order.id, new AbortController());

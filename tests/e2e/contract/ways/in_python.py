@@ -26,7 +26,7 @@ def options_of_call(order):
     return {**{key: int(order[key]) / 1000 for key in TIMES if key in order},
             **{key: int(order[key]) for key in ("priority", "type", "attempts") if key in order},
             **{key: order[key] for key in ("conversation", "traceparent", "tracestate", "key") if key in order},
-            **{key: True for key in ("repeatable", "detached", "trace") if key in order}}
+            **{key: True for key in ("repeatable", "eager", "detached", "trace") if key in order}}
 
 
 def options_of_handler(order):

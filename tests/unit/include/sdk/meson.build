@@ -3,7 +3,7 @@ test('agent_engine', executable('agent_engine_test', 'blocks_test.cpp', 'compres
   'callers_test.cpp', 'errors_test.cpp', 'patience_test.cpp', 'turns_test.cpp', 'runs_test.cpp', 'sharing_test.cpp',
   'closing_test.cpp', 'serving_test.cpp', 'simulation_test.cpp', 'transport_test.cpp', 'vectors_test.cpp',
   'attempts_test.cpp', 'tool_calls_test.cpp', 'transport_part_test.cpp', 'caller_part_test.cpp', 'server_part_test.cpp',
-  'long_path_test.cpp',
+  'long_path_test.cpp', 'free_slots_test.cpp',
   dependencies: [agent_engine_dep, crypto_dep, gtest_dep, gmock_dep], override_options: grouped + long_tested),
   protocol: 'gtest', suite: 'unit', timeout: 120)
 test('agent_session', executable('agent_session_test', 'session_changes_test.cpp', 'session_test.cpp',

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "sluice/wire/terms.hpp"
 #include "tests/unit/include/sdk/sealed_net.hpp"
 
 namespace sluice::agentlib::sealed::calls_test {
@@ -34,6 +35,38 @@ class Sealing : public testing::Test, protected Net {
     ASSERT_TRUE(agent.driver.allow(capability, std::move(callers)));
   }
 };
+
+TEST_F(Sealing, RepeatableRequestsAtTenASecondDoNotWaitForAnOffer) {
+  int queries = 0;
+  on_answer = [&](std::string& datagram) {
+    auto envelope = load<Envelope>(datagram.data());
+    if (envelope.type != std::to_underlying(MessageType::kEchoReply)) return;
+    ++queries;
+    envelope.sequence.set(terms::kNoRules);
+    store(datagram.data(), envelope);
+  };
+  for (int i = 0; i < 8; ++i)
+    start("acme/prod/pay/" + std::to_string(i), {"pay"});
+  Agent& web = start(kWeb);
+  std::uint64_t sent_ns = 0;
+  on_path = [&](std::string& datagram) {
+    const auto envelope = load<Envelope>(datagram.data());
+    if (envelope.source == web.id && envelope.payload_length.get() == sizeof(Frame) + 4)
+      sent_ns = envelope.timestamp_ns.get() - kEpochNs;
+    return true;
+  };
+  for (int i = 0; i < 20; ++i) {
+    const std::uint64_t submitted_ns = now_ns;
+    const Outcome& outcome = submit(web, "@pay", "text", SLUICE_ANSWER_WANTED | SLUICE_REPEATABLE);
+    run(110);
+    EXPECT_EQ(outcome.replies.size(), 1U);
+    EXPECT_EQ(sent_ns == submitted_ns, i >= 3) << i;
+  }
+  run(300);
+  queries = 0;
+  run(1000);
+  EXPECT_EQ(queries, 0);
+}
 
 TEST_F(Sealing, NoKindOfCallShowsItsPayloadAndBothEndsAreNamed) {
   std::string capture;

@@ -13,6 +13,15 @@ std::uint32_t Call::left_ms(std::uint64_t now_ns) const noexcept {
   return static_cast<std::uint32_t>(std::clamp<std::uint64_t>(ms, 1, options.max_left_ms));
 }
 
+// The last byte spreads the messages over the ports between routers, and differs from that of the
+// replica's id if no other replica may take the message.
+std::uint64_t Call::routing_key(const Id& receiver) const noexcept {
+  const Id meant = options.handler.value_or(options.to.id);
+  const std::uint64_t key = host_to_network(load<std::uint64_t>(meant.bytes.data()));
+  if (!options.to.capability && !options.handler) return key;
+  return (key & ~std::uint64_t{0xff}) | (receiver.bytes.back() ^ (options.to.capability ? 0U : 1U));
+}
+
 CallProgress Call::progress() const noexcept {
   CallProgress progress{.is_busy = attempts.was_busy};
   if (const Peer* chosen = peer()) {

@@ -56,6 +56,7 @@ struct Sending : Receiver {
   // The peer's Sender owns it. It is null only while the call leaves this state.
   Outgoing* message = nullptr;
   std::uint32_t offers = 0;  // how many offers preceded the receiver's acceptance
+  bool was_offered = false;  // If false, the receiver may have died before the call began.
 };
 // The receiver has the message or its first chunk. Further chunks are sent in this state.
 struct AwaitingReply : Receiver {
@@ -77,6 +78,7 @@ struct Attempts {
   // changes the routing key so that another replica is tried.
   std::uint32_t rejections = 0;
   std::uint32_t free_rejections = 0;          // This many do not count against the retry limit.
+  std::uint32_t quick_rejections = 0;         // This many do not lengthen the back-off.
   NoticeReason notice = NoticeReason::kNone;  // the latest report of a router
   bool was_busy = false;                      // The latest agent had no capacity.
   bool may_have_run = false;                  // A handler may have started in an earlier attempt.
@@ -103,7 +105,8 @@ struct Call final : MessageSource, Timed, InBlock {
   // flag itself is cleared for streams and calls by name.
   bool is_idempotent = false;
   bool is_orphan = false;  // Nobody waits for the parent any more, so the timer cancels the call.
-  bool is_queued = false;  // An offer waits in the OfferSender's queue.
+  bool is_lookahead = false;  // The call only finds a slot for a later one, and has no events.
+  bool is_queued = false;     // An offer waits in the OfferSender's queue.
 
   // Each of these returns null if the call is in another state.
   template <class State>
@@ -151,6 +154,8 @@ struct Call final : MessageSource, Timed, InBlock {
     return given +
            (options.trace ? trace_option_bytes(*options.trace, kMaxOptionBytes - given) : 0);
   }
+  // Returns the routing key that tells this receiver which of its capabilities is meant.
+  std::uint64_t routing_key(const Id& receiver) const noexcept;
   // Tests a sluice_flag of the options.
   bool has(std::uint32_t flag) const noexcept { return (options.flags & flag) != 0; }
   // Returns after how much silence the receiver counts as lost.

@@ -101,10 +101,15 @@ void Calls::count_open(std::uint64_t now_ns) {
 void Calls::begin(Call& call, std::uint64_t now_ns) {
   const CallOptions& given = call.options;
   call.attempts.started_ns = now_ns;
+  const bool is_direct =
+      inputs_.sealing.mode == Seal::kOff && !call.upload &&
+      (given.to.all || (call.has(SLUICE_REPEATABLE) && !call.attempts.may_have_run &&
+                        offers_.fits_whole(call, now_ns)));
   if (given.to.all) {
     if (!call.is<FanOut>()) call.state.emplace<FanOut>();
   } else if (given.to.capability) {
-    if (continue_run(call, now_ns)) return;
+    call.run = {};
+    if (!is_direct && skip_offer(call, now_ns)) return;
     call.state.emplace<ReplicaSelection>(given.conversation != 0);
   } else if (Peer* peer = transport_.peers().find_or_add(given.to.id, now_ns)) {
     // The other agent states in its answer to an offer whether it accepts messages in parts.
@@ -121,12 +126,9 @@ void Calls::begin(Call& call, std::uint64_t now_ns) {
                  .text = "this agent is already connected to too many other agents"},
                 now_ns);
   }
-  Offer& first = *call.offer() = {};
-  first.is_direct = inputs_.sealing.mode == Seal::kOff && !call.upload &&
-                    (given.to.all || (call.has(SLUICE_REPEATABLE) && !call.attempts.may_have_run &&
-                                      offers_.fits_whole(call, now_ns)));
+  *call.offer() = {.is_direct = is_direct};
   offers_.open().add(call);
-  if (!first.is_direct || given.payload.size() <= transport_.size_limit().piece_bytes())
+  if (!is_direct || given.payload.size() <= transport_.size_limit().piece_bytes())
     return offer(call, now_ns);
   fail(call,
        {.reason = SLUICE_TOO_LARGE,
@@ -138,29 +140,6 @@ void Calls::begin(Call& call, std::uint64_t now_ns) {
 void Calls::restart(Call& call, std::uint64_t now_ns) {
   detach(call);
   begin(call, now_ns);
-}
-
-// Sends a message without an offer, if a member allows it. Rules of routers choose members by the
-// content of offers, so a tenant that has some makes no runs.
-bool Calls::continue_run(Call& call, std::uint64_t now_ns) {
-  const CallOptions& given = call.options;
-  call.run = {};
-  if (call.attempts.rejections != 0 || call.upload || call.has(SLUICE_REPEATABLE)) {
-    return false;
-  }
-  const auto [run, member] = runs_.next(given.to.id, given.conversation, now_ns);
-  if (run.left != 0) transport_.writer().request_terms();
-  if (now_ns >= inputs_.router.runs_until_ns) return false;
-  call.run = run;
-  Peer* peer = member ? transport_.peers().find(*member) : nullptr;
-  if (peer == nullptr || lacks_tool_server(call, *peer) || !call.admits(peer->id())) return false;
-  send_to(call, *peer, now_ns);
-  return true;
-}
-
-void Calls::note_answer(Call& call, const Peer& replica, bool allows_run, std::uint64_t now_ns) {
-  const Run run = allows_run ? std::exchange(call.run, {}) : Run();
-  runs_.replied(call.options.to.id, call.options.conversation, replica.id(), run, now_ns);
 }
 
 void Calls::offer(Call& call, std::uint64_t now_ns) {
@@ -198,6 +177,7 @@ bool Calls::lacks_tool_server(const Call& call, const Peer& member) const {
 }
 
 void Calls::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
+  if (call.is_lookahead) return end_lookahead(call, &peer, now_ns);
   if (lacks_tool_server(call, peer)) {
     return fail(call,
                 {.reason = SLUICE_DENIED,
@@ -278,22 +258,15 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   message->payload =
       (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();
   message->source = &call;
-  // Identifies for the member which of its capabilities the message addresses. The last byte
-  // spreads the messages over the ports between routers, and differs from that of the member's id
-  // if no other member may take the message.
-  const Id meant = call.options.handler.value_or(call.options.to.id);
-  message->key = host_to_network(load<std::uint64_t>(meant.bytes.data()));
-  if (call.options.to.capability || call.options.handler) {
-    message->key = (message->key & ~std::uint64_t{0xff}) |
-                   (peer.id().bytes.back() ^ (call.options.to.capability ? 0U : 1U));
-  }
+  message->key = call.routing_key(peer.id());
   if (call.upload) {
     message->flags |= frame_flag::kMore;
     call.upload->key = message->key;
   }
   if (inputs_.options.compresses && !peer.knows_features()) peer.request_probe();
   peer.request_timeout(call.options.silence_ns);
-  call.state.emplace<Sending>(Sending{{.peer = &peer}, message.get(), offers});
+  call.state.emplace<Sending>(
+      Sending{{.peer = &peer}, message.get(), offers, call.offer() != nullptr});
   call.attempts.started_ns = now_ns;
   peer.sender().add(std::move(message));
   update(call, now_ns);

@@ -10,6 +10,7 @@
 #include "sdk/core/engine/caller/call_errors.hpp"
 #include "sdk/core/engine/caller/call_statistics.hpp"
 #include "sdk/core/engine/caller/call_timers.hpp"
+#include "sdk/core/engine/caller/lookahead.hpp"
 #include "sdk/core/engine/caller/offer_sender.hpp"
 #include "sdk/core/engine/common/slots.hpp"
 
@@ -110,6 +111,8 @@ class Calls {
   void update(Call& call, std::uint64_t now_ns);
   // Notes a replica's answer. With `allows_run`, the next call may go there without an offer.
   void note_answer(Call& call, const Peer& replica, bool allows_run, std::uint64_t now_ns);
+  // Destroys a lookahead call, and remembers the replica that has accepted it, if there is one.
+  void end_lookahead(Call& call, const Peer* accepter, std::uint64_t now_ns);
 
   // Streamed replies. Passes a chunk to the program, which calls note_chunk_fetched() for it.
   void emit_chunk(Call& call, MessagePtr message);
@@ -131,13 +134,19 @@ class Calls {
   bool may_compress_chunks(std::uint64_t id) const noexcept;
 
  private:
-  // Starts an attempt. The message goes directly to an established agent or to the replica of a
-  // run. Otherwise the call enters Connecting, ReplicaSelection or FanOut, and makes its first
-  // offer. It fails if there are too many peers, or a plaintext broadcast exceeds one datagram.
+  // Starts an attempt. The message goes directly to an established agent or to a replica with a
+  // known free slot. Otherwise the call enters Connecting, ReplicaSelection or FanOut, and makes
+  // its first offer. It fails if there are too many peers, or a plaintext broadcast exceeds one
+  // datagram.
   void begin(Call& call, std::uint64_t now_ns);
   // Sends the message without an offer if a replica allows that, and returns whether it did. It
   // also sets Call::run, and requests the router's terms, on which runs depend.
-  bool continue_run(Call& call, std::uint64_t now_ns);
+  bool skip_offer(Call& call, std::uint64_t now_ns);
+  // Returns a replica that has accepted a lookahead offer, or null. If such calls are frequent, it
+  // also looks ahead for the next one.
+  Peer* take_slot(const Call& call, std::uint64_t now_ns);
+  // Makes an offer without a message, for a later call with these options.
+  void look_ahead(const CallOptions& like, std::uint64_t now_ns);
   // Queues the call's first or next offer, and sets its timer. A plaintext broadcast that no longer
   // fits into a datagram goes back to begin().
   void offer(Call& call, std::uint64_t now_ns);
@@ -194,6 +203,7 @@ class Calls {
   CallTimers timers_{inputs_, transport_.interruptions()};
   Slots<Call> calls_;
   Runs runs_;  // the permissions to send to a replica without an offer
+  Lookahead lookahead_;
   ChunkJoiner joiner_{memory_};
   std::optional<Failure> denial_;
   std::uint64_t submitted_ = 0;  // the number of calls so far

@@ -51,10 +51,20 @@ void OfferSender::enqueue(Call& call, std::uint64_t now_ns) {
   }
 }
 
+void OfferSender::enqueue_targeted(Call& call, const Id& replica, std::uint64_t now_ns) {
+  const Peer* peer = transport_.peers().find(replica);
+  if (peer == nullptr || !peer->sender().path().has_allowance() ||
+      !inputs_.router.has_no_rules(now_ns) || transport_.is_rate_limited())
+    return;
+  call.as<ReplicaSelection>()->set_target(replica);
+  queue_.push(call.id);
+}
+
 void OfferSender::withdraw(Call& call, const Peer* chosen) {
   open_.remove(*call.offer());
   auto* selection = call.as<ReplicaSelection>();
-  if (selection == nullptr) return;
+  if (selection == nullptr || selection->occupied().empty()) return;
+  waiting_.remove(call);
   for (const Id& member : selection->occupied()) {
     const Peer* peer = transport_.peers().find(member);
     if (peer != nullptr && peer != chosen && call.takes_turns())
@@ -71,10 +81,36 @@ void OfferSender::return_ticket(const Peer& peer, std::uint64_t transfer) {
                               .reason = RefuseReason::kAbandoned});
 }
 
+void OfferSender::describe(const Call& call, Datagram::Head& head, std::uint64_t now_ns) {
+  head.envelope.set_class_and_lifetime(call.priority(), 0);
+  head.envelope.flags = message_flag::kNotify;
+  if (call.has(SLUICE_TRACE)) head.envelope.flags |= message_flag::kTrace;
+  Frame& f = head.frame;
+  f.flags = call.wants_reply() ? frame_flag::kAnswerWanted : 0;
+  if (call.upload) f.flags |= frame_flag::kMore;
+  f.message_type.set(call.options.type);
+  f.next.set(static_cast<std::uint32_t>((now_ns - call.attempts.first_ns) / kNsPerMs) + 1);
+  f.transfer.set(call.offer()->transfer);
+  f.size.set(call.options.payload.size());
+  f.extra.set(call.left_ms(now_ns));
+}
+
+void OfferSender::write_targeted(const Call& call, const Id& replica, Datagram& out,
+                                 std::uint64_t now_ns) {
+  transport_.writer().write_head(out, replica, FrameKind::kOffer, nullptr, now_ns);
+  describe(call, out.head, now_ns);
+  out.head.envelope.routing_key.set(call.routing_key(replica));
+  out.head.frame.flags |= frame_flag::kAgain;
+}
+
 bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
-  call.is_queued = false;
+  auto* selection = call.as<ReplicaSelection>();
+  if (const auto target = selection != nullptr ? selection->take_due_target() : std::nullopt) {
+    write_targeted(call, *target, out, now_ns);
+    return true;
+  }
   Offer* offer = call.offer();
-  if (offer == nullptr) return false;
+  if (!std::exchange(call.is_queued, false) || offer == nullptr) return false;
   if (transport_.throttle().is_on()) {
     transport_.throttle().sent(throttled_until_ns_, now_ns);
     if (!call.is<FanOut>()) offer->due_ns = now_ns + wait_ns(call, now_ns);
@@ -88,9 +124,8 @@ bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
       offer->is_direct
           ? payload
           : payload.first(std::min<std::size_t>(payload.size(), payload_bytes(call, now_ns)));
+  describe(call, out.head, now_ns);
   Envelope& e = out.head.envelope;
-  e.set_class_and_lifetime(call.priority(), 0);
-  e.flags = message_flag::kNotify;
   if (call.options.to.capability) e.flags |= message_flag::kCapability;
   if (call.is<FanOut>()) e.flags |= message_flag::kAllMembers;
   e.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + out.body.size()));
@@ -110,17 +145,8 @@ bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
   // A notice repeats only the envelope, and a content rule may reject just one of several offers.
   if (call.is<Connecting>())
     e.routing_key.set(offer->transfer << 32 | static_cast<std::uint32_t>(e.routing_key.get()));
-  Frame& f = out.head.frame;
-  f.flags = call.wants_reply() ? frame_flag::kAnswerWanted : 0;
-  if (call.upload) f.flags |= frame_flag::kMore;
-  f.message_type.set(call.options.type);
-  f.next.set(static_cast<std::uint32_t>((now_ns - call.attempts.first_ns) / kNsPerMs) + 1);
-  f.transfer.set(offer->transfer);
-  if (auto* selection = call.as<ReplicaSelection>(); selection != nullptr && !offer->is_direct)
-    f.offset.set(selection->count_earlier_offers());
-  f.size.set(static_cast<std::uint32_t>(payload.size()));
-  f.extra.set(call.left_ms(now_ns));
-  if (call.has(SLUICE_TRACE)) e.flags |= message_flag::kTrace;
+  if (selection != nullptr && !offer->is_direct)
+    out.head.frame.offset.set(selection->count_earlier_offers());
   // A message to all members cannot be cut, so on a narrow path it goes without its context.
   if (offer->is_direct && call.options.trace &&
       payload.size() < transport_.size_limit().piece_bytes())
@@ -153,7 +179,7 @@ std::uint64_t OfferSender::wait_ns(const Call& call, std::uint64_t now_ns) const
 // now and then.
 std::uint32_t OfferSender::payload_bytes(const Call& call, std::uint64_t now_ns) const noexcept {
   if (inputs_.sealing.mode != Seal::kOff && !inputs_.sealing.is_readable) return 0;
-  const std::uint32_t offers = call.offer()->unanswered;
+  const std::uint32_t offers = call.offer() != nullptr ? call.offer()->unanswered : 0;
   if (call.is<FanOut>() || (offers <= 2 && !transport_.size_limit().is_any_path_narrow(now_ns)))
     return transport_.size_limit().piece_bytes();
   const bool is_least = offers >= 6 && offers % 2 == 0;

@@ -8,6 +8,7 @@
 
 #include "sdk/core/engine/caller/distant_replica.hpp"
 #include "sdk/core/engine/caller/offers.hpp"
+#include "sdk/core/engine/caller/waiting_calls.hpp"
 #include "sdk/core/engine/transport/peer_transport.hpp"
 
 namespace sluice::agentlib {
@@ -23,6 +24,7 @@ class OfferSender {
 
   // Returns the calls that are making offers, indexed by their transfer numbers.
   Offers& open() noexcept { return open_; }
+  WaitingCalls& waiting() noexcept { return waiting_; }
   // Returns the calls to this named agent that it has not accepted yet.
   std::vector<Call*> offered_to(const Id& agent) const;
   // Queues the call's first or next offer, and sets Offer::due_ns for the one after it. A direct
@@ -30,6 +32,9 @@ class OfferSender {
   // number. After three unanswered offers, a named agent that was never heard also gets an echo
   // request and, in plaintext, a probe.
   void enqueue(Call& call, std::uint64_t now_ns);
+  // Queues an additional offer of a waiting call directly to this replica. Does nothing if that
+  // could bypass a content rule, or if the replica would not understand the offer.
+  void enqueue_targeted(Call& call, const Id& replica, std::uint64_t now_ns);
   // Ends the call's offers, and gives up its tickets at all replicas except `chosen`.
   void withdraw(Call& call, const Peer* chosen);
   // Tells a replica that the offer no longer needs its position in the replica's queue.
@@ -64,10 +69,15 @@ class OfferSender {
   void take_echo(const Peer& replica, const Envelope& envelope, std::uint64_t now_ns) noexcept;
 
  private:
+  // Writes the fields that describe the call, which are the same for every kind of offer.
+  static void describe(const Call& call, Datagram::Head& head, std::uint64_t now_ns);
+  void write_targeted(const Call& call, const Id& replica, Datagram& out, std::uint64_t now_ns);
+
   const EngineInputs& inputs_;
   Counters& tally_;  // counts only repeated offers
   PeerTransport& transport_;
   Offers open_{inputs_.options.secret};
+  WaitingCalls waiting_;
   Fifo<std::uint64_t> queue_;             // the ids of the calls whose offers wait to be written
   DistantReplica distant_replica_;        // Offers wait long enough for this replica to answer.
   std::uint64_t throttled_until_ns_ = 0;  // Under a rate limit, no offer is sent before this time.

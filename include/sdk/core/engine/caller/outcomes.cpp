@@ -14,6 +14,7 @@ void Calls::succeed(sluice_event_kind kind, Call& call, MessagePtr message) {
 }
 
 void Calls::fail(Call& call, Failure failure, std::uint64_t now_ns) {
+  if (call.is_lookahead) return end_lookahead(call, nullptr, now_ns);
   // The receiver has the message, and releases it without this agent's help.
   if (is_held_record(call)) return succeed(SLUICE_EVENT_DELIVERED, call, nullptr);
   // Later ordered messages would wait for this one, even at a restarted receiver.

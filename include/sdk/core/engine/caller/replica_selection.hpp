@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "sdk/core/engine/caller/offer.hpp"
@@ -26,7 +27,7 @@ class ReplicaSelection : public Offer {
   // Notes that a replica's handlers are occupied. Returns true once a one-way message has seen all
   // replicas, or enough of them, and should go to least_busy().
   bool note_occupied(const Id& replica, std::uint32_t queue_length) {
-    constexpr std::size_t kMaxTickets = 16;  // Replicas let older tickets expire.
+    constexpr std::size_t kMaxTickets = 128;  // Replicas let older tickets expire.
     const bool was_asked = std::erase(occupied_, replica) != 0;
     if (occupied_.size() == kMaxTickets) occupied_.erase(occupied_.begin());
     occupied_.push_back(replica);
@@ -36,7 +37,7 @@ class ReplicaSelection : public Offer {
     }
     return answers_ >= kReplicasTried || (was_asked && !are_all_stalled());
   }
-  // Returns the latest 16 replicas that were occupied, which may hold tickets for the call.
+  // Returns the latest replicas that were occupied, which may hold tickets for the call.
   const std::vector<Id>& occupied() const noexcept { return occupied_; }
   // Returns the replica with the shortest queue or, for a conversation, the latest one.
   const Id& least_busy() const noexcept { return least_busy_; }
@@ -54,17 +55,30 @@ class ReplicaSelection : public Offer {
   }
   // Call this for each offer. Routers look beyond the preferred replicas as the result grows.
   std::uint32_t count_earlier_offers() noexcept { return offers_++; }
+  // A targeted offer goes directly to a replica that has become free. This returns the replica
+  // whose answer to one is outstanding.
+  const std::optional<Id>& target() const noexcept { return target_; }
+  void set_target(const std::optional<Id>& replica) noexcept {
+    target_ = replica;
+    is_target_due_ = replica.has_value();
+  }
+  // Returns the target once, when its offer is written.
+  std::optional<Id> take_due_target() noexcept {
+    return std::exchange(is_target_due_, false) ? target_ : std::nullopt;
+  }
   // Tickets belong to a transfer number, so call this when the number changes.
   void forget_tickets() noexcept { occupied_.clear(); }
 
  private:
   std::vector<Id> occupied_;  // The latest answer comes last.
   Id least_busy_;
+  std::optional<Id> target_;
   std::optional<std::uint64_t> avoided_;
   std::uint32_t shortest_queue_ = 0;
   std::uint32_t answers_ = 0;  // how often note_occupied() was called
   std::uint32_t offers_ = 0;   // how often count_earlier_offers() was called
   bool is_conversation_;
+  bool is_target_due_ = false;
 };
 
 }  // namespace sluice::agentlib

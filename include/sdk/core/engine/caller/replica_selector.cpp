@@ -14,6 +14,14 @@ void report_answer(const Call& call, const Peer& replica) {
     call.options.observer->on_answer(replica.id());
 }
 
+// Returns whether the replica answers a targeted offer, which then is no longer outstanding.
+bool take_targeted_answer(Call& call, const Peer& replica) noexcept {
+  auto* selection = call.as<ReplicaSelection>();
+  if (selection == nullptr || selection->target() != replica.id()) return false;
+  selection->set_target(std::nullopt);
+  return true;
+}
+
 }  // namespace
 
 void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
@@ -43,6 +51,8 @@ void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t 
     selection->unanswered = 0;
     return;
   }
+  if (!is_invitation && !take_targeted_answer(*call, peer))
+    offers_.waiting().note_member(call->options.to.id, peer.id(), now_ns);
   report_answer(*call, peer);
   if (pass_over(*call, peer, now_ns)) return;
   const Offer& offer = *call->offer();
@@ -102,6 +112,15 @@ bool ReplicaSelector::pass_over(Call& call, Peer& replica, std::uint64_t now_ns)
 }
 
 void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  if (call.is_lookahead) {
+    offers_.return_ticket(peer, call.offer()->transfer);
+    return calls_.end_lookahead(call, nullptr, now_ns);
+  }
+  const bool keeps_turn = frame.message_type.get() == busy_type::kKeepsTurn;
+  if (take_targeted_answer(call, peer)) {  // The offers through the router keep their schedule.
+    if (keeps_turn) call.as<ReplicaSelection>()->note_occupied(peer.id(), frame.next.get());
+    return;
+  }
   Callee& callee = callee_of(peer);
   if (call.is_one_way_by_name() && frame.announces_successor()) {
     callee.is_moving = true;
@@ -117,7 +136,8 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
   call.offer()->may_have_arrived = false;
   const std::uint32_t max_doublings = call.options.retry->max_backoff_doublings;
   call.offer()->due_ns =
-      now_ns + limits::busy_wait_ns(std::min(call.attempts.rejections++, max_doublings));
+      now_ns + limits::busy_wait_ns(std::min(
+                   call.attempts.rejections++ - call.attempts.quick_rejections, max_doublings));
   if (frame.size.get() == kAtWorkSize) {
     // The call waits for its turn, as it would in the member's queue, or for a successor.
     call.attempts.started_ns = now_ns;
@@ -126,10 +146,9 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
         call.attempts.rejections;  // only failures may use up the members
   }
   auto* selection = call.as<ReplicaSelection>();
-  if (selection == nullptr || frame.message_type.get() != busy_type::kKeepsTurn)
-    return calls_.update(call, now_ns);
+  if (selection == nullptr || !keeps_turn) return calls_.update(call, now_ns);
   const bool has_seen_enough = selection->note_occupied(peer.id(), frame.next.get());
-  if (call.takes_turns()) return calls_.update(call, now_ns);
+  if (call.takes_turns()) return wait_for_slot(call, peer, now_ns);
   if (has_seen_enough) {
     Peer* member = transport_.peers().find(selection->least_busy());
     return calls_.choose(call, member != nullptr ? *member : peer, now_ns);
@@ -137,6 +156,23 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
   // Calls that offer in step would each meet the same member again and again.
   selection->due_ns =
       now_ns + (selection->are_all_stalled() ? offers_.open().random() % (2 * kNsPerMs) : 0);
+  calls_.update(call, now_ns);
+}
+
+void ReplicaSelector::wait_for_slot(Call& call, const Peer& occupied, std::uint64_t now_ns) {
+  // A conversation waits for its own replica, and a whole request first becomes an ordinary offer.
+  if (call.options.conversation == 0 && !call.offer()->is_direct) {
+    WaitingCalls& waiting = offers_.waiting();
+    waiting.add(call);
+    if (waiting.note_member(call.options.to.id, occupied.id(), now_ns)) {
+      ++call.attempts.quick_rejections;
+      call.offer()->due_ns = now_ns;
+    }
+    if (const auto free = waiting.take_free(call, now_ns))
+      offers_.enqueue_targeted(call, *free, now_ns);
+    if (call.as<ReplicaSelection>()->occupied().size() > 1)
+      transport_.writer().keep_terms(now_ns + WaitingCalls::kMemberNs);
+  }
   calls_.update(call, now_ns);
 }
 

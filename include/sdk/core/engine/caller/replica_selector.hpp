@@ -52,6 +52,9 @@ class ReplicaSelector {
   // other replicas at once, and then goes to the least busy one. If the agent is shutting down, the
   // call may wait for its successor, or fail.
   void take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  // Lets a request wait for a free slot. It skips the back-off while its offers keep finding new
+  // replicas, and also goes to a replica that is known to be free.
+  void wait_for_slot(Call& call, const Peer& occupied, std::uint64_t now_ns);
   // Sends the calls that were offered only to make first contact, in the order of their submission.
   void end_first_contact(Peer& peer, std::uint64_t now_ns);
   // Returns whether the agent may serve the call's capability, and otherwise counts a rejection.

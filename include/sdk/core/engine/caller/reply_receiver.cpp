@@ -68,9 +68,17 @@ void ReplyReceiver::take_piece(Peer& peer, const Received& in, const Frame& fram
   peer.acks().add(frame, is_fragmented(in, frame) || (frame.flags & frame_flag::kPart) != 0,
                   now_ns);
   if (!got.message) return;
-  if (call->options.to.capability)
-    calls_.note_answer(*call, peer, (frame.flags & frame_flag::kAgain) != 0, now_ns);
+  if (call->options.to.capability) note_answer(*call, peer, frame, now_ns);
   take_reply(*call, *reply, frame, std::move(got.message), now_ns);
+}
+
+void ReplyReceiver::note_answer(Call& call, const Peer& replica, const Frame& frame,
+                                std::uint64_t now_ns) {
+  calls_.note_answer(call, replica, (frame.flags & frame_flag::kAgain) != 0, now_ns);
+  // A replica that fails at once is always free, and must not attract the waiting calls.
+  if ((frame.flags & (frame_flag::kLastPart | frame_flag::kError)) != frame_flag::kLastPart) return;
+  if (Call* next = offers_.waiting().note_free(call.options.to.id, replica.id(), now_ns))
+    offers_.enqueue_targeted(*next, replica.id(), now_ns);
 }
 
 void ReplyReceiver::take_list(Peer& peer, Bytes list, std::uint64_t now_ns) {
@@ -149,7 +157,8 @@ void ReplyReceiver::take_returned(Call& call, std::string why, std::uint64_t now
   if (is_repeated) call.as<ReplicaSelection>()->avoid(replica);
 }
 
-void ReplyReceiver::deliver_chunks(Call& call, PartsIn& reply, MessagePtr message, std::uint64_t now_ns) {
+void ReplyReceiver::deliver_chunks(Call& call, PartsIn& reply, MessagePtr message,
+                                   std::uint64_t now_ns) {
   for (; message; message = reply.take_next()) {
     if ((message->flags & SLUICE_REFUSE) != 0) return take_error(call, reply, *message, now_ns);
     const bool is_last = (message->flags & SLUICE_LAST) != 0;

@@ -25,6 +25,8 @@ class ReplyReceiver {
   void take_list(Peer& peer, Bytes list, std::uint64_t now_ns);
 
  private:
+  // Lets the next call, or one that waits, use the slot that this reply has freed.
+  void note_answer(Call& call, const Peer& replica, const Frame& frame, std::uint64_t now_ns);
   // Returns the call that awaits this reply, or null. If an offer contained the whole request, the
   // reply may be its first answer, and this function then binds the call to the peer.
   Call* find_call(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);

@@ -2,6 +2,7 @@
 // writes the router's state, and the Channels write the state of encryption. One thread.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 
@@ -80,6 +81,11 @@ struct RouterState {
   std::uint64_t shares_until_ns = 0;
   std::uint64_t cluster_round_trip_ns = 0;  // from this router to the most distant one
 
+  // Returns whether the router has recently said that the tenant has no content rules. The time
+  // that its answer has travelled does not count, or a distant agent would never know.
+  bool has_no_rules(std::uint64_t now_ns) const noexcept {
+    return now_ns - std::min(now_ns, round_trip_ns) < runs_until_ns;
+  }
   // The round trip to allow for an agent whose router is not known.
   std::uint64_t farthest_ns() const noexcept { return round_trip_ns + cluster_round_trip_ns; }
   // Where encryption is required, an agent that keeps sending plaintext for this long is denied.

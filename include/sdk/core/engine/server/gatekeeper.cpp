@@ -39,7 +39,8 @@ void Gatekeeper::take_offer(Peer& peer, const Received& in, const Frame& frame,
                             std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
   const std::uint32_t size = frame.size.get();
-  const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0;
+  const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0 ||
+                                (frame.flags & frame_flag::kAgain) != 0;
   if (ignores_broadcast(in.envelope, frame, now_ns)) return;
   history.routes_tools |= tool_call::is_routed(frame);
   if (const auto why = is_to_capability ? denial_by(access_, in, frame) : 0)
@@ -181,7 +182,7 @@ void Gatekeeper::note_refused(Peer& peer, const Frame& frame, std::uint64_t now_
   history.refused_until_ns = now_ns + kTravelNs;
 }
 
-// Calls::send_to() encodes this in the routing key.
+// Call::routing_key() encodes this in the routing key.
 bool Gatekeeper::is_for_any_member(const Peer& peer, const Envelope& envelope) const noexcept {
   if ((envelope.flags & message_flag::kCapability) != 0)
     return (envelope.flags & message_flag::kAllMembers) == 0;
