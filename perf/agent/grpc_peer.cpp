@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "echo.grpc.pb.h"
+#include "perf/agent/concurrent.hpp"
 #include "perf/agent/peer.hpp"
 
 namespace {
@@ -47,6 +48,7 @@ class Client {
   explicit Client(const char* where) {
     grpc::ChannelArguments arguments;
     arguments.SetMaxReceiveMessageSize(-1);
+    arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);  // Clients share no connection.
     stub_ = Echo::NewStub(grpc::CreateCustomChannel(where, client_credentials(), arguments));
   }
 
@@ -105,7 +107,7 @@ class Client {
 
 class Server final : public Echo::Service {
   grpc::Status Ask(grpc::ServerContext*, const Payload* question, Payload* answer) override {
-    *answer = *question;
+    answer->set_data(question->data().data(), sluice::perf::reply_bytes(question->data()));
     return grpc::Status::OK;
   }
   grpc::Status AskInParts(grpc::ServerContext*, const Payload* question,
@@ -130,5 +132,5 @@ void serve(const char* where) {
 }  // namespace
 
 int main(int argc, char** argv) {
-  return sluice::perf::peer_main<Client>(argc, argv, serve);
+  return sluice::perf::peer_main<Client>(argc, argv, serve, sluice::perf::ask_concurrently<Client>);
 }

@@ -1,6 +1,7 @@
 # Programs for one messaging system each; agent_bench.sh runs them. NATS and ZeroMQ need scripts/install-deps bench.
 agent_peers = [agent_shared, executable('sluice_peer', 'sluice_peer.cpp',
-  dependencies: contracts_dep, link_with: agent_shared, build_by_default: false)]
+  dependencies: [contracts_dep, threads_dep], link_with: agent_shared, override_options: message_path,
+  build_by_default: false)]
 agent_peers += executable('grpc_peer', 'grpc_peer.cpp',
   custom_target('echo_proto', input: 'echo.proto',
     output: ['echo.pb.cc', 'echo.pb.h', 'echo.grpc.pb.cc', 'echo.grpc.pb.h'],
@@ -15,4 +16,6 @@ foreach system : ['nats', 'zmq']
       dependencies: [contracts_dep, system_dep, threads_dep], build_by_default: false)
   endif
 endforeach
+agent_peers += executable('link_emulator', 'link_emulator.cpp', override_options: message_path, build_by_default: false)
+agent_peers += shared_module('socket_limits', 'socket_limits.cpp', name_prefix: '', build_by_default: false)
 alias_target('agent_peers', agent_peers)

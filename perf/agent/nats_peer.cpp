@@ -1,5 +1,6 @@
 // NATS with its own C library. WHERE is the server's URL. Messages are not acknowledged: the reply
-// to a final request shows that the subscriber has received all of them.
+// to a final request shows that the subscriber has received all of them. With the variable TLS,
+// the client shows and demands the certificate in TLS.crt.
 #include <nats/nats.h>
 #include <unistd.h>
 
@@ -7,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "perf/agent/concurrent.hpp"
 #include "perf/agent/peer.hpp"
 
 namespace {
@@ -21,6 +23,14 @@ void check(natsStatus status) {
   if (status != NATS_OK) throw std::runtime_error(natsStatus_GetText(status));
 }
 
+void use_tls(natsOptions* options, const std::string& path) {
+  const std::string certificate = path + ".crt";
+  check(natsOptions_SetSecure(options, true));
+  check(natsOptions_LoadCATrustedCertificates(options, certificate.c_str()));
+  check(natsOptions_LoadCertificatesChain(options, certificate.c_str(), (path + ".key").c_str()));
+  check(natsOptions_SetExpectedHostname(options, "bench"));
+}
+
 class Connection {
  public:
   explicit Connection(const char* url, bool sends_at_once = false) {
@@ -30,6 +40,7 @@ class Connection {
                                                                              natsOptions_Destroy);
     check(natsOptions_SetURL(options, url));
     check(natsOptions_SetSendAsap(options, sends_at_once));  // otherwise, a thread sends later
+    if (const char* path = std::getenv("TLS")) use_tls(options, path);
     check(natsConnection_Connect(&connection_, options));
   }
   Connection(const Connection&) = delete;
@@ -42,14 +53,18 @@ class Connection {
   std::size_t request(const std::string& payload) {
     natsMsg* reply = nullptr;
     check(natsConnection_Request(&reply, connection_, kSubject, payload.data(),
-                                 static_cast<int>(payload.size()), 10'000));
+                                 static_cast<int>(payload.size()), sluice::perf::kTimeoutMs));
     const auto size = static_cast<std::size_t>(natsMsg_GetDataLength(reply));
     natsMsg_Destroy(reply);
     return size;
   }
 
+  // Several batches are open at once, so that the link is not idle during a confirmation.
   std::uint64_t messages(const std::string& payload, Clock::time_point until) {
-    return publish_until(kSubject, 1, payload, until);
+    constexpr std::uint64_t kBatches = 8;
+    const std::uint64_t count = sluice::perf::open_messages(payload.size()) / kBatches + 1;
+    const auto send = [&] { send_batch(kSubject, payload, count); };
+    return count * sluice::perf::pipelined(until, send, [&] { await_reply(); }, kBatches);
   }
   std::uint64_t records(const std::string& payload, Clock::time_point until) {
     const std::uint64_t subscribers = sluice::perf::subscribers();
@@ -75,15 +90,19 @@ class Connection {
   std::uint64_t publish_until(const std::string& subject, std::uint64_t subscribers,
                               const std::string& payload, Clock::time_point until) {
     return sluice::perf::in_rounds(until, subscribers, [&](std::uint64_t count) {
-      for (; count != 0; --count) {
-        check(natsConnection_Publish(connection_, subject.c_str(), payload.data(),
-                                     static_cast<int>(payload.size())));
-      }
-      send_request(subject.c_str(), "?");
-      check(natsConnection_Flush(connection_));
+      send_batch(subject.c_str(), payload, count);
+      check(natsConnection_FlushTimeout(connection_, sluice::perf::kTimeoutMs));
       for (std::uint64_t i = 0; i < subscribers; ++i)
         await_reply();
     });
+  }
+
+  void send_batch(const char* subject, const std::string& payload, std::uint64_t count) {
+    for (; count != 0; --count) {
+      check(natsConnection_Publish(connection_, subject, payload.data(),
+                                   static_cast<int>(payload.size())));
+    }
+    send_request(subject, "?");
   }
 
   void send_request(const char* subject, const std::string& payload) {
@@ -94,7 +113,7 @@ class Connection {
 
   void await_reply() {
     natsMsg* reply = nullptr;
-    check(natsSubscription_NextMsg(&reply, replies_, 10'000));
+    check(natsSubscription_NextMsg(&reply, replies_, sluice::perf::kTimeoutMs));
     natsMsg_Destroy(reply);
   }
 
@@ -106,8 +125,9 @@ class Connection {
 
   static void answer(natsConnection* connection, natsSubscription*, natsMsg* message, void*) {
     if (natsMsg_GetReply(message) != nullptr) {
-      natsConnection_Publish(connection, natsMsg_GetReply(message), natsMsg_GetData(message),
-                             natsMsg_GetDataLength(message));
+      const std::string_view data(natsMsg_GetData(message), natsMsg_GetDataLength(message));
+      natsConnection_Publish(connection, natsMsg_GetReply(message), data.data(),
+                             static_cast<int>(sluice::perf::reply_bytes(data)));
     }
     natsMsg_Destroy(message);
   }
@@ -120,5 +140,6 @@ class Connection {
 
 int main(int argc, char** argv) {
   return sluice::perf::peer_main<Connection>(
-      argc, argv, [](const char* url) { Connection(url, true).serve(); });
+      argc, argv, [](const char* url) { Connection(url, true).serve(); },
+      sluice::perf::ask_concurrently<Connection>);
 }

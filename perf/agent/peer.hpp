@@ -36,14 +36,46 @@ inline constexpr std::uint64_t kAtOnce = 64;
 // A request that begins with this letter gets itself back as each of so many parts.
 inline constexpr char kInParts = 'p';
 inline constexpr std::uint64_t kParts = 1000;
+// A request that begins with this letter gets only that letter back.
+inline constexpr char kUpload = 'u';
+// A request of 10 MB takes tens of seconds on a link with loss.
+inline constexpr int kTimeoutMs = 120'000;
+
+struct Workload {
+  const char* where;
+  std::string_view kind;
+  std::size_t bytes;
+  Seconds time;
+};
 
 inline std::string variable(const char* name, const char* fallback = "") {
   const char* value = std::getenv(name);
   return value != nullptr ? value : fallback;
 }
 
+inline std::uint64_t number(const char* name, std::uint64_t fallback = 0) {
+  const std::string text = variable(name);
+  return text.empty() ? fallback : std::stoull(text);
+}
+
 inline std::uint64_t subscribers() {
-  return std::stoull(variable("SUBSCRIBERS", "1"));
+  return number("SUBSCRIBERS", 1);
+}
+
+// Returns how many one-way messages a client leaves unconfirmed. By default, they more than fill a
+// link of 500 Mbit/s and 20 ms together with its queue.
+inline std::uint64_t open_messages(std::size_t bytes) {
+  constexpr std::size_t kOverheadBytes = 256;  // for a message's headers and state
+  return number("OPEN_BYTES", 4 << 20) / (bytes + kOverheadBytes) + 1;
+}
+
+inline std::size_t reply_bytes(std::string_view request) {
+  return request.starts_with(kUpload) ? 1 : request.size();
+}
+
+// A workload with several results prints them with this function, instead of a single number.
+inline void print_figure(const char* name, double value, const char* unit) {
+  std::printf("%.6g %s %s\n", value, unit, name);
 }
 
 inline std::vector<std::string> topics() {
@@ -69,12 +101,13 @@ std::uint64_t in_rounds(Clock::time_point until, std::uint64_t receivers, const 
   return sent;
 }
 
-// Keeps kAtOnce requests in flight, and returns the number of replies.
+// Keeps `most` requests in flight, and returns the number of replies.
 template <class Send, class Await>
-std::uint64_t pipelined(Clock::time_point until, const Send& send, const Await& await_reply) {
+std::uint64_t pipelined(Clock::time_point until, const Send& send, const Await& await_reply,
+                        std::uint64_t most = kAtOnce) {
   std::uint64_t sent = 0;
   for (std::uint64_t replies = 0;; ++replies) {
-    for (; sent < replies + kAtOnce && Clock::now() < until; ++sent)
+    for (; sent < replies + most && Clock::now() < until; ++sent)
       send();
     if (replies == sent) return replies;
     await_reply();
@@ -104,7 +137,8 @@ std::uint64_t count(Client& client, std::string_view what, const std::string& pa
 }
 
 template <class Client>
-void ask(const char* where, std::string_view what, std::size_t bytes, Seconds time) {
+void ask(const Workload& workload) {
+  const auto& [where, what, bytes, time] = workload;
   Client client(where);
   const std::string payload(bytes, 'x');
   const auto length = std::chrono::duration_cast<Clock::duration>(time);
@@ -117,7 +151,8 @@ void ask(const char* where, std::string_view what, std::size_t bytes, Seconds ti
 }
 
 template <class Client, class Serve>
-int peer_main(int argc, char** argv, const Serve& serve) {
+int peer_main(int argc, char** argv, const Serve& serve,
+              void (*measure)(const Workload&) = ask<Client>) {
   try {
     const std::string_view command = argc > 2 ? argv[1] : "";
     if (command == "serve" && argc == 3) {
@@ -125,8 +160,8 @@ int peer_main(int argc, char** argv, const Serve& serve) {
       return 0;
     }
     if (command == "ask" && argc == 6) {
-      ask<Client>(argv[2], argv[3], std::strtoull(argv[4], nullptr, 10),
-                  Seconds(std::strtod(argv[5], nullptr)));
+      measure({argv[2], argv[3], std::strtoull(argv[4], nullptr, 10),
+               Seconds(std::strtod(argv[5], nullptr))});
       return 0;
     }
     std::fprintf(stderr, "usage: %s serve WHERE | ask WHERE KIND BYTES SECONDS\n", argv[0]);
