@@ -4,7 +4,7 @@
 #   SYSTEM KIND BYTES [@CAPABILITY N | subscribers N | shares N] [CALL-OPTION] [SETTING=NUMBER]...
 
 # Each of these gets its own rows to eight replicas. An option is a flag of sluice/agent.h, without "SLUICE_".
-call_options=(repeatable)
+call_options=(repeatable eager)
 
 rows=()
 add_row() { [[ ! $* =~ $only ]] || rows+=("$*"); }
@@ -66,7 +66,7 @@ add_user_rows() {
   add_row sealed backlog 1000 @three 3 work_ms=100
   add_row sealed backlog 1000 @forty 40 work_ms=100 busy=37
   # With loss, the queued messages would exceed the 10 s within which a receiver must accept them.
-  [[ $link = *:* ]] || add_row sealed suspended 100000 memory_mb=8 burst_mb=16
+  [[ $link = *:* ]] || add_row sealed suspended 100000 memory_mb=8 burst_mb=64
 }
 
 select_rows() { if [ "$link" = tuned ]; then add_tuned_rows; else add_user_rows; fi; }
