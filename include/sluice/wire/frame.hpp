@@ -37,9 +37,11 @@ inline constexpr std::uint8_t kError = 16;  // the reply is the text of an error
 inline constexpr std::uint8_t kMore = 32;
 // In a request to a member: its sender has a run, and would send the next one without an offer. In
 // the reply, or in the acknowledgement of a one-way message: it may. Only for agents with
-// agent_feature::kRuns. In an offer to one agent that states an allowance: the offer is for the
-// capability in its routing key.
+// agent_feature::kRuns.
 inline constexpr std::uint8_t kAgain = 64;
+// In an offer to one agent, the same bit says that the offer is for the capability in its routing
+// key. Only for agents that state an allowance.
+inline constexpr std::uint8_t kTargeted = 64;
 // Its sender has posted it, and does not learn what becomes of it. Only in sealed datagrams.
 inline constexpr std::uint8_t kPost = 0x80;
 // Exactly these flags mark published records. Only for agents that state their room in `offset` of
@@ -131,7 +133,7 @@ inline constexpr std::uint16_t kClear = 3;    // the receiver takes only sealed 
 struct Frame {
   std::uint8_t version_and_kind;  // version in bits 4-7, FrameKind in bits 0-3
   std::uint8_t flags;
-  Big16 message_type;  // the program's own
+  Big16 message_type;  // the program's own; in an acknowledgement, the socket's drop count
   Big32 packet;        // number of this packet, counted per peer; 0: it need not be acknowledged
   Big64 incarnation;   // of the sender: start in ms since 1970 (44 bits), and ns (20)
   // The packets of the receiver that have arrived at the sender.

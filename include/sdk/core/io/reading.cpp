@@ -49,6 +49,11 @@ void Core::step(std::uint64_t now_ns) {
 void Core::receive(std::size_t router, std::uint64_t now_ns) {
   constexpr int kMostBatches = 16;       // then others have their turn
   constexpr std::size_t kMostKept = 32;  // without an acknowledgement
+  // Only a socket with a long queue can have overflowed. The senders must learn of that before they
+  // notice the gap, which lies behind the queue.
+  constexpr std::size_t kLongQueueBytes = 96 << 10;
+  constexpr std::size_t kBufferOverheadBytes = 512;
+  std::size_t queued_bytes = 0;
   for (int i = 0; i < kMostBatches; ++i) {
     const auto more = links_.receive(router);
     if (!more) return driver_.take_error(router, now_ns);
@@ -57,6 +62,11 @@ void Core::receive(std::size_t router, std::uint64_t now_ns) {
     for (const Bytes datagram : datagrams) {
       if (kept + 1 < datagrams.size()) fetch(datagrams[kept + 1]);
       driver_.take(router, datagram, now_ns);
+      queued_bytes += datagram.size() + kBufferOverheadBytes;
+      if (queued_bytes >= kLongQueueBytes) {
+        queued_bytes = 0;
+        count_overflows();
+      }
       if (++kept % kMostKept == 0) go_on(now_ns);  // acknowledges them, so that the sender goes on
     }
     if (!*more) return;

@@ -100,6 +100,29 @@ TEST_F(LongPath, NoBurstExceedsTheReceiversSocketBuffer) {
     ASSERT_LE(bytes, EngineOptions().socket_bytes);
 }
 
+TEST_F(LongPath, OverflowsOfTheReceiversSocketAreNotCongestion) {
+  world_.loses = [this, count = 0](const std::string& datagram) mutable {
+    if (datagram.size() < 1000 || ++count % 1000 < 980) return false;
+    world_[b_].tally().count(Counter::kDroppedSocket);
+    return true;
+  };
+  EXPECT_LT(transfer_ms(5'000'000), 150U);
+}
+
+TEST(PathCapacityTest, TheSendersOwnQueueDoesNotMakeAPathLong) {
+  PathCapacity capacity;
+  std::uint64_t now_ns = kNsPerSecond;
+  capacity.note_idle();
+  capacity.note_round_trip(100'000, now_ns);
+  for (const bool is_idle : {false, true}) {
+    for (int i = 0; i < 30; ++i) {
+      if (is_idle) capacity.note_idle();
+      capacity.note_round_trip(2 * kNsPerMs, now_ns += kNsPerSecond);
+    }
+    EXPECT_EQ(capacity.is_long(), is_idle);
+  }
+}
+
 TEST_F(LongPath, MessagesFillTheLink) {
   send(4000);
   receive_ms();
@@ -138,7 +161,7 @@ TEST_F(LongPath, AReceiverThatRestartsWithAnEarlierReleaseGetsNoTransferBeyondIt
     return frame.transfer.get() == 4001;
   };
   send(600);
-  receive_ms();
+  EXPECT_LT(receive_ms(), 600U);
   EXPECT_EQ(highest, 4000 + TransferWindow::kTransfers);
   EXPECT_EQ(received_.size(), 4600U);
 }

@@ -5,6 +5,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <utility>
 #include <vector>
 
 #include "sdk/core/engine/common/fifo.hpp"
@@ -46,6 +47,11 @@ class Acknowledgements {
   bool has_overflow() const noexcept { return !overflow_.empty(); }
   PacketWindow pop_overflow() { return overflow_.pop(); }
 
+  // Returns true once after this agent's count of socket drops has changed.
+  bool take_drop_count(std::uint64_t count) noexcept {
+    return std::exchange(stated_drops_, count) != count;
+  }
+
   // Queues an accept frame, which is sent when the acknowledgement is due.
   void add_accept(std::uint64_t transfer) { accepts_.push_back(transfer); }
   void remove_accept(std::uint64_t transfer) {
@@ -75,6 +81,7 @@ class Acknowledgements {
   Fifo<PacketWindow> overflow_;         // at most 64 windows, each of which needs its own frame
   std::vector<std::uint64_t> accepts_;  // the transfer numbers of the queued accept frames
   std::uint64_t due_ns_ = kNever;
+  std::uint64_t stated_drops_ = 0;
   std::uint32_t first_unacknowledged_ = 0;  // the lowest packet since mark_sent(), or 0
   bool is_due_ = false;
 };

@@ -33,8 +33,9 @@ class CongestionWindow {
     const double limit = std::min(bytes_ + (acknowledged / 2), kMaxBytes);
     bytes_ = static_cast<std::uint32_t>(std::clamp<double>(std::max(cubic, reno_), bytes_, limit));
   }
-  // Call this once for the losses of a round trip.
-  void shrink() noexcept {
+  // Call this once for the losses of a round trip, with the part of the window that was usable.
+  void shrink(std::uint32_t usable_bytes) noexcept {
+    bytes_ = usable_bytes;
     // A window that has not regained its earlier size makes room for a new flow (section 4.7).
     before_loss_ = bytes_ < before_loss_ ? bytes_ * (1 + kDecrease) / 2 : bytes_;
     threshold_ = bytes_ = std::max(static_cast<std::uint32_t>(bytes_ * kDecrease), kMinBytes);

@@ -17,6 +17,8 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     out.head.frame.next.set(packets.next());
     out.head.frame.map.set(packets.map());
     if (has_newer) acks.send_now();
+  } else if (acks.take_drop_count(tally_[Counter::kDroppedSocket]) && acks.packets().map() != 0) {
+    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);  // Other frames lack the count.
   } else if (acks.is_due() && acks.accept_count() != 0) {
     const std::uint64_t transfer = acks.pop_accept();
     write_head(out, peer.id(), FrameKind::kAccept, &peer, now_ns);
@@ -65,8 +67,11 @@ void FrameWriter::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* 
       inputs_.router.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
       (peer == nullptr ? 0 : peer->requested_timeout_s() << agent_feature::kPatienceShift);
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
-  if (kind == FrameKind::kAck && (options.features & agent_feature::kShared) != 0)
+  // Like the queue state, these fields have no feature bit, and are absent without the latest one.
+  if (kind == FrameKind::kAck && (options.features & agent_feature::kShared) != 0) {
     f.transfer.set(peers_.allowance());
+    f.message_type.set(static_cast<std::uint16_t>(tally_[Counter::kDroppedSocket]));
+  }
   if (peer == nullptr || peer->incarnation() == 0) f.map.set(features);
   if (peer == nullptr) return;
   f.next.set(peer->acks().packets().next());

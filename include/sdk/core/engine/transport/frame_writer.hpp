@@ -71,7 +71,7 @@ class FrameWriter {
   void coalesce(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns);
 
   const EngineInputs& inputs_;
-  Counters& tally_;         // counts only retransmitted fragments
+  Counters& tally_;         // counts retransmissions, and supplies the socket's drops
   const PeerTable& peers_;  // supplies the credit that each frame states
   DatagramLimit& size_limit_;
   Throttle& throttle_;          // paces the fragments that are not replies

@@ -54,6 +54,16 @@ class Path {
     if (was_full && congestion_.bytes() < 2 * flow_window())
       congestion_.grow(bytes, round_trip_ns());
   }
+  void congested() noexcept { congestion_.shrink(is_scaled() ? window() : congestion_.bytes()); }
+  // The other agent's socket has dropped datagrams. That is a matter of flow control:
+  // a program that pauses for a few milliseconds says nothing about the network.
+  void note_overflow(std::uint64_t now_ns) noexcept {
+    if (!is_scaled()) return;
+    capacity_.note_overflow(now_ns);
+    overflow_ns_ = now_ns;
+  }
+  // Returns whether a packet of this time was in flight during such an overflow.
+  bool may_have_overflowed(std::uint64_t sent_ns) const noexcept { return sent_ns < overflow_ns_; }
   // Call remember() before a loss, and restore() if it proves false.
   void remember() noexcept { before_loss_ = congestion_; }
   void restore() noexcept { congestion_.restore(before_loss_); }
@@ -139,7 +149,8 @@ class Path {
   CongestionWindow congestion_;
   CongestionWindow before_loss_;
   PathCapacity capacity_;
-  std::uint64_t reorder_ns_ = 0;  // by which packets may be late
+  std::uint64_t reorder_ns_ = 0;   // by which packets may be late
+  std::uint64_t overflow_ns_ = 0;  // when the latest overflow was reported
   std::uint32_t credit_ = CongestionWindow::kInitialBytes;
   std::uint32_t allowance_ = 0;
   std::uint32_t smooth_us_ = 0;  // 0: not measured yet

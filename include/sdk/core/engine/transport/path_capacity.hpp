@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstdint>
+#include <utility>
 
 #include "sluice/base/clock.hpp"
 
@@ -16,14 +17,22 @@ class PathCapacity {
   static constexpr std::uint64_t kLongPathNs = kNsPerMs / 2;
 
   bool is_long() const noexcept { return base_ns_ >= kLongPathNs; }
-  // Both estimates exceed the measurement, so that the rate can grow. They are 0 on a short path.
-  std::uint32_t bytes() const noexcept { return peak_.bytes + (peak_.bytes / 2); }
-  std::uint32_t packets() const noexcept { return 2 * peak_.packets; }
+  // Both estimates are 0 on a short path. They exceed the measurement, so that the rate grows
+  // quickly, unless the receiver's socket has recently overflowed.
+  std::uint32_t bytes() const noexcept {
+    return peak_.bytes + (is_cautious() ? 0 : peak_.bytes / 2);
+  }
+  std::uint32_t packets() const noexcept {
+    return is_cautious() ? peak_.packets : 2 * peak_.packets;
+  }
 
-  // Keeps the shortest round trip of the last two periods, because a path can become longer.
+  // Call this when a packet is sent while no other is in flight.
+  void note_idle() noexcept { was_idle_ = true; }
+  // Keeps the shortest round trip of the last two periods, because a path can become longer. A
+  // period ends only on an idle path, or the sender would take its own queue for distance.
   void note_round_trip(std::uint64_t round_trip_ns, std::uint64_t now_ns) noexcept {
     constexpr std::uint64_t kPeriodNs = 5 * kNsPerSecond;
-    if (now_ns >= period_end_ns_) {
+    if (std::exchange(was_idle_, false) && now_ns >= period_end_ns_) {
       period_end_ns_ = now_ns + kPeriodNs;
       base_ns_ = period_base_ns_;
       period_base_ns_ = round_trip_ns;
@@ -42,6 +51,9 @@ class PathCapacity {
     round_ = {round_.bytes + bytes, round_.packets + packets};
     peak_ = {std::max(peak_.bytes, round_.bytes), std::max(peak_.packets, round_.packets)};
   }
+  void note_overflow(std::uint64_t now_ns) noexcept {
+    cautious_until_ns_ = now_ns + (10 * kNsPerSecond);
+  }
   // Call this when the receiver has no room.
   void reset() noexcept { peak_ = round_ = {}; }
 
@@ -51,10 +63,14 @@ class PathCapacity {
     std::uint32_t packets = 0;
   };
 
+  bool is_cautious() const noexcept { return round_start_ns_ < cautious_until_ns_; }
+
   std::uint64_t base_ns_ = 0;  // the round trip without queues, or 0 if it is not measured
   std::uint64_t period_base_ns_ = UINT64_MAX;
   std::uint64_t period_end_ns_ = 0;
   std::uint64_t round_start_ns_ = 0;
+  std::uint64_t cautious_until_ns_ = 0;
+  bool was_idle_ = false;
   Amount round_;  // what was acknowledged in the current round trip
   Amount peak_;   // the largest amount of recent round trips
 };

@@ -102,11 +102,14 @@ class Peer {
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
   // Reads the peer's limits from a frame. Only acknowledgement frames state the allowance, and
   // quick replies replace those, so a busy long path asks for one.
-  void take_limits(const Frame& frame) noexcept {
+  void take_limits(const Frame& frame, std::uint64_t now_ns) noexcept {
     Path& path = sender_.path();
     path.set_credit(frame.credit.get());
     if (frame.kind() == FrameKind::kAck) {
       path.set_allowance(frame.transfer.get());
+      const std::uint16_t overflows = frame.message_type.get();
+      if (std::exchange(overflows_, overflows) != overflows && knows_allowance_)
+        path.note_overflow(now_ns);
       knows_allowance_ = true;
     } else if (!knows_allowance_ && path.capacity().packets() >= limits::kMaxChunksInFlight) {
       request_probe();
@@ -195,7 +198,7 @@ class Peer {
     bool echo = false;     // asks for an echo, which programs without this library also send
     bool timeout = false;  // announces requested_timeout_s()
   };
-  // Spaces out the fragments to the peer.
+  // Spaces out the fragments to the peer under a rate limit.
   struct Pacing {
     std::uint64_t next_ns = 0;  // No fragment is sent before this time.
     bool is_waiting = false;    // The peer's timer must fire at that time.
@@ -225,7 +228,8 @@ class Peer {
   std::uint32_t ignored_accepts_ = 0;   // accept frames since the peer last named this process
   std::uint32_t features_ = 0;          // the peer's agent_feature bits and its jumbo size
   std::uint32_t requested_timeout_s_ = 0;
-  std::uint8_t echoes_ = 0;  // echo replies from a peer that has never sent a frame
+  std::uint16_t overflows_ = 0;  // the count of socket drops that the peer has last stated
+  std::uint8_t echoes_ = 0;      // echo replies from a peer that has never sent a frame
   bool knows_features_ = false;
   bool knows_allowance_ = false;
   bool owes_replies_ = false;

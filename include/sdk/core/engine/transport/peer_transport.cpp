@@ -108,7 +108,7 @@ Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame,
 void PeerTransport::take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
                                          std::uint64_t now_ns, Sender::Arrived& arrived) {
   peer.note_recognition(frame.heard.get() != 0 ? envelope.timestamp_ns.get() : 0);
-  peer.take_limits(frame);
+  peer.take_limits(frame, now_ns);
   peer.sender().acknowledge(frame.next.get(), frame.map.get(), now_ns, arrived);
 }
 

@@ -18,6 +18,10 @@ bool may_have_arrived_before(std::uint32_t packet, const Outgoing& message) noex
   return message.denied + later != message.sent;
 }
 
+bool is_earlier(const Outgoing* one, const Outgoing* other) noexcept {
+  return one->precedes(*other);
+}
+
 }  // namespace
 
 void Sender::add(std::unique_ptr<Outgoing> message) {
@@ -36,12 +40,16 @@ void Sender::add(std::unique_ptr<Outgoing> message) {
 }
 
 std::unique_ptr<Outgoing> Sender::remove(Outgoing* message) {
-  for (std::size_t i = 0; message->in_flight != 0 && i < log_.size(); ++i)
-    if (log_[i].message == message) settle(log_[i]);
+  if (message->in_flight != 0) settle_all(*message);
   forget_settled();
   forget_probed(*message);
   const auto is_it = [message](const Outgoing* other) { return other == message; };
-  if (message->queued) ready_.erase_if(is_it);
+  if (message->queued) {
+    ready_.erase_if(is_it);
+    beyond_span_.erase_if(is_it);
+  }
+  if (!held_parts_.empty() && message->kind == FrameKind::kPiece)
+    held_parts_.erase({message->sequence(), message->part});
   if (message->queued || message->is_leader) leave_lane(*message);
   if (message->is_numbered()) {
     if (message->begun) {
@@ -85,8 +93,7 @@ void Sender::begin_waiting() {
   }
   if (message.sent != 0 || message.precedes(*at->second.leader)) return true;
   message.queued = true;
-  at->second.behind.push_in_order(
-      &message, [](const Outgoing* one, const Outgoing* other) { return one->precedes(*other); });
+  at->second.behind.push_in_order(&message, is_earlier);
   return false;
 }
 
@@ -109,11 +116,17 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
   if (to_sound_.message != nullptr) return sound(now_ns);
   if (!may_send()) return std::nullopt;
   most = std::min(most, size_.most(now_ns) - head_bytes_);
+  while (!beyond_span_.empty() && !exceeds_span(*beyond_span_.front()))
+    ready_.push(beyond_span_.pop());
   if (!waiting_.empty()) begin_waiting();
   while (!ready_.empty()) {
     Outgoing& message = *ready_.pop();
     message.queued = false;
-    if (exceeds_span(message)) hold_longer(message, now_ns);
+    if (exceeds_span(message)) {
+      message.queued = true;
+      beyond_span_.push_in_order(&message, is_earlier);
+      continue;
+    }
     if (message.hold_ns > now_ns) continue;  // advance() queues it again
     if (!message.lost.empty()) {
       Range& range = message.lost.back();
@@ -207,6 +220,7 @@ Sender::Piece Sender::enter(const Sent& sent) {
     log_.push({});
     ++next_packet_;
   }
+  if (in_flight_bytes_ == 0) path_.capacity().note_idle();
   ++sent.message->in_flight;
   sent.message->last_packet = next_packet_;
   in_flight_bytes_ += sent.bytes.to - sent.bytes.from + kOverhead;
@@ -236,6 +250,13 @@ void Sender::settle(Sent& sent) {
   in_flight_bytes_ -= sent.bytes.to - sent.bytes.from + kOverhead;
 }
 
+void Sender::settle_all(const Outgoing& message) {
+  const std::size_t age =
+      std::min<std::size_t>(next_packet_ - 1 - message.last_packet, log_.size());
+  for (std::size_t i = log_.size() - age; message.in_flight != 0 && i-- > 0;)
+    if (log_[i].message == &message) settle(log_[i]);
+}
+
 void Sender::lose(Sent& sent) {
   Outgoing& message = *sent.message;
   settle(sent);
@@ -256,7 +277,7 @@ void Sender::note_loss(std::uint32_t packet, const Sent& sent) {
   } else {
     may_undo_ = false;
   }
-  note_congestion(packet);
+  if (!path_.may_have_overflowed(sent.time_ns)) note_congestion(packet);
 }
 
 // Learns from losses that prove false, and restores the window if all of them do.
@@ -278,7 +299,7 @@ void Sender::clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t
 
 void Sender::note_congestion(std::uint32_t packet) {
   if (packets_between(recovery_, packet) < 0 && recovery_ != 0) return;
-  path_.congestion().shrink();
+  path_.congested();
   recovery_ = next_packet_;
 }
 
@@ -342,7 +363,7 @@ void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t no
   for (Outgoing* message : complete_) {
     arrived.push_back(remove(message));
     const bool is_part = (message->flags & frame_flag::kPart) != 0;
-    if (is_part && held_ns_ != kNever) go_on_after(*message);
+    if (is_part && !held_parts_.empty()) go_on_after(*message);
   }
   complete_.clear();
 }
@@ -447,18 +468,23 @@ void Sender::hold_part(Outgoing& part, std::uint64_t now_ns) {
     return other->part < part.part && other->is_beside(part);
   });
   is_first ? hold_longer(part, now_ns) : hold(part, kLongNs, now_ns);
+  if (part.kind == FrameKind::kPiece) held_parts_[{part.sequence(), part.part}] = &part;
+}
+
+void Sender::end_hold(Outgoing& message) {
+  message.hold_ns = 0;
+  if (!message.lost.empty() || message.next < message.payload.size()) queue(message);
 }
 
 // Each part that has arrived lets two others go on, so few are sent in vain.
 void Sender::go_on_after(const Outgoing& part) {
-  for (int i = 0; i < 2; ++i) {
-    Outgoing* next = nullptr;
-    for (const auto& other : messages_)
-      if (other->hold_ns > 1 && other->is_beside(part) &&
-          (next == nullptr || other->part < next->part))
-        next = other.get();
-    if (next == nullptr) return;
-    next->hold_ns = held_ns_ = 1;  // see advance()
+  auto next = held_parts_.lower_bound({part.sequence(), 0});
+  for (int count = 0;
+       count < 2 && next != held_parts_.end() && next->first.first == part.sequence();
+       next = held_parts_.erase(next)) {
+    if (next->second->hold_ns == 0) continue;
+    end_hold(*next->second);
+    ++count;
   }
 }
 
@@ -482,9 +508,7 @@ bool Sender::advance(std::uint64_t now_ns) {
       if (message->hold_ns > now_ns) {
         held_ns_ = std::min(held_ns_, message->hold_ns);
       } else if (message->hold_ns != 0) {
-        message->hold_ns = 0;
-        if (message->sent == 0 || !message->lost.empty() || message->next < message->payload.size())
-          queue(*message);
+        end_hold(*message);
       }
     }
   }
@@ -540,8 +564,7 @@ Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t proof_due
       old.push_back(remove(&message));
       continue;
     }
-    for (std::size_t k = 0; message.in_flight != 0 && k < log_.size(); ++k)
-      if (log_[k].message == &message) settle(log_[k]);
+    settle_all(message);
     forget_probed(message);
     message.lost.clear();
     message.proof_due_ns = proof_due_ns;

@@ -276,6 +276,7 @@ class Sender {
   Piece send(Outgoing& message, Range bytes, std::uint64_t now_ns);
   Piece enter(const Sent& sent);
   void settle(Sent& sent);  // it is no longer in flight
+  void settle_all(const Outgoing& message);
   void lose(Sent& sent);
   std::uint32_t datagram_bytes(const Sent& sent) const noexcept {
     return std::max(sent.bytes.to - sent.bytes.from, sent.shared_bytes) + head_bytes_ +
@@ -295,15 +296,19 @@ class Sender {
   void forget_settled();
   Sent* find(std::uint32_t packet) noexcept;
   Outgoing* find_message(std::uint32_t packet) const noexcept;
+  void end_hold(Outgoing& message);
   void go_on_after(const Outgoing& part);
   bool is_complete(const Outgoing& m) const noexcept {
     return m.begun && m.in_flight == m.soundings && m.lost.empty() && m.next == m.payload.size();
   }
 
   std::vector<std::unique_ptr<Outgoing>> messages_;
-  Fifo<Outgoing*> ready_;    // messages with something to send, in turns
-  Fifo<Outgoing*> waiting_;  // messages without a number yet
+  Fifo<Outgoing*> ready_;        // messages with something to send, in turns
+  Fifo<Outgoing*> waiting_;      // messages without a number yet
+  Fifo<Outgoing*> beyond_span_;  // messages that wait because of exceeds_span(), in order
   std::map<Outgoing::Sequence, SequenceQueue> lanes_;
+  // The replies and chunks for which the receiver had no room, by sequence and number.
+  std::map<std::pair<Outgoing::Sequence, std::uint32_t>, Outgoing*> held_parts_;
   TransferNumbers numbers_;
   Fifo<Sent> log_;             // by packet number; the first one is in flight
   std::uint32_t next_packet_;  // number of the packet behind the log

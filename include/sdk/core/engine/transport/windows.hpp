@@ -43,7 +43,7 @@ class TransferWindow {
  public:
   // The spans on which senders rely without and with an allowance; see Path.
   static constexpr std::uint64_t kTransfers = 256;
-  static constexpr std::uint64_t kScaledTransfers = 8192;
+  static constexpr std::uint64_t kScaledTransfers = 4096;
 
   explicit TransferWindow(std::uint64_t span = kTransfers) noexcept : span_(span) {}
 
@@ -99,11 +99,16 @@ class TransferNumbers {
 
   // `extra` is Path::extra_messages().
   bool may_begin(std::uint32_t extra = 0) const noexcept {
-    return next_ - oldest_ <
-           std::min(TransferWindow::kTransfers + extra, TransferWindow::kScaledTransfers);
+    if (next_ - oldest_ < TransferWindow::kTransfers) return true;
+    return extra != 0 && open_ < TransferWindow::kTransfers + extra &&
+           next_ - oldest_ < TransferWindow::kScaledTransfers;
   }
-  std::uint64_t begin() noexcept { return next_++; }
+  std::uint64_t begin() noexcept {
+    ++open_;
+    return next_++;
+  }
   void end(std::uint64_t transfer) {
+    --open_;
     if (transfer == oldest_ && ended_.empty()) {
       ++oldest_;
       return;
@@ -119,7 +124,8 @@ class TransferNumbers {
 
  private:
   std::uint64_t next_;
-  std::uint64_t oldest_;      // that has not ended
+  std::uint64_t oldest_;  // that has not ended
+  std::uint32_t open_ = 0;
   Fifo<std::uint8_t> ended_;  // whether each transfer from `oldest_` on has ended
 };
 
