@@ -106,17 +106,17 @@ local frame = header("frame.", {
   {"flags.reply", 1, 1, "bool", "Reply", 8, nil, 1},
   {"flags.part", 1, 1, "bool", "Part", 8, nil, 2},
   {"flags.last_part", 1, 1, "bool", "No part follows", 8, nil, 4},
-  {"flags.answer_wanted", 1, 1, "bool", "Answer wanted", 8, nil, 8},
+  {"flags.answer_wanted", 1, 1, "bool", "Answer wanted, or scaled window of a part", 8, nil, 8},
   {"flags.error", 1, 1, "bool", "Text of an error", 8, nil, 16},
   {"flags.more", 1, 1, "bool", "Parts follow", 8, nil, 32},
-  {"flags.again", 1, 1, "bool", "The next request needs no offer", 8, nil, 64},
+  {"flags.again", 1, 1, "bool", "The next request needs no offer, or targeted offer", 8, nil, 64},
   {"message_type", 2, 2, "uint16", "Message type"},
   {"packet", 4, 4, "uint32", "Packet"},
   {"incarnation", 8, 8, "uint64", "Incarnation"},
   {"next", 16, 4, "uint32", "Next packet expected"},
   {"heard", 20, 4, "uint32", "Incarnation heard"},
   {"map", 24, 8, "uint64", "Packets that have arrived", base.HEX},
-  {"transfer", 32, 8, "uint64", "Transfer"},
+  {"transfer", 32, 8, "uint64", "Transfer, or allowance"},
   {"offset", 40, 4, "uint32", "Offset"},
   {"size", 44, 4, "uint32", "Size of the message"},
   {"extra", 48, 4, "uint32", "Extra"},
@@ -388,7 +388,8 @@ local function show_frame(tvb, at, size, envelope_flags, option, pinfo, parent, 
   show_extra(kind, flags, tvb(at + 48, 4), tree)
   local text = kinds[kind]
   if kind == PIECE or kind == OFFER then
-    text = text .. (has(flags, 1) and " of reply " or has(flags, 8) and " of request " or " of message ")
+    local is_request = has(flags, 8) and not has(flags, 2)
+    text = text .. (has(flags, 1) and " of reply " or is_request and " of request " or " of message ")
       .. tostring(tvb(at + 32, 8):uint64())
   elseif kind ~= ACKNOWLEDGEMENT and kind < AT_WORK then
     text = text .. ", transfer " .. tostring(tvb(at + 32, 8):uint64())

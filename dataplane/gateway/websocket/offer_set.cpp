@@ -167,6 +167,12 @@ std::optional<Failure> OfferSet::offer(const std::vector<std::string>& capabilit
                          [&](const std::string& name) { return !has_name(capabilities, name); });
   }
   session.withdraw_all(removed, now);
+  agentlib::Engine& engine = authentication_.agent().engine();
+  // A client that moves to another gateway keeps its handlers.
+  for (const std::string& name : removed)
+    engine.set_withdrawn(key_of(name), offers_.front().call != 0, now);
+  for (const std::string& name : capabilities)
+    engine.set_withdrawn(key_of(name), false, now);
   if (const auto ok = session.serve_all(capabilities, now); !ok)
     return refused(Refusal::kInvalid, ok.error().message());
   return std::nullopt;

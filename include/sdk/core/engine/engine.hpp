@@ -75,6 +75,10 @@ class Engine {
   // Serving. Call set_time() before reply() and done(), so that handlers are timed correctly.
   void set_time(std::uint64_t now_ns) noexcept { inputs_.now_ns = now_ns; }
   Access& access() noexcept { return access_; }
+  // Call this when the program stops or resumes serving one capability.
+  void set_withdrawn(std::uint64_t capability, bool is_withdrawn, std::uint64_t now_ns) {
+    server_.gatekeeper().set_withdrawn(capability, is_withdrawn, now_ns);
+  }
   // Sets how many messages to the capability are handled at a time; see Admission::limit().
   void limit(std::uint64_t capability, std::uint32_t count) {
     server_.admission().limit(capability, count, inputs_.now_ns);

@@ -48,10 +48,11 @@ class FreeSlots : public ServiceFixture {
     for (const std::uint64_t until_ns = world_.now_ns + for_ns; world_.now_ns < until_ns;
          run(kNsPerMs))
       for (; asked_ < succeeded_ + count; ++asked_)
-        ask(capability_);
+        ask({.to = capability_, .flags = SLUICE_ANSWER_WANTED, .conversation = conversation_});
   }
 
   std::size_t asked_ = 0;
+  std::uint64_t conversation_ = 0;
 };
 
 TEST_F(FreeSlots, OnlyEagerAndRepeatableRequestsTakeOneRoundTripAtTenASecond) {
@@ -145,6 +146,36 @@ TEST_F(FreeSlots, WaitingCallsKeepTheFewFreeReplicasBusy) {
   const std::size_t before = succeeded_;
   keep_open(10, 2 * kNsPerSecond);
   EXPECT_GE(succeeded_ - before, 54U);
+}
+
+// The gateway gives every HTTP call an affinity key.
+TEST_F(FreeSlots, AnAffinityKeyWithoutAStickyPolicyAlsoFindsThem) {
+  start_busy_fleet();
+  conversation_ = 7;
+  keep_open(6, 2 * kNsPerSecond);
+  EXPECT_GE(succeeded_, 48U);
+}
+
+TEST_F(FreeSlots, AReplicaThatWithdrawsTheCapabilityGetsNoFurtherRequest) {
+  add_replicas(1);
+  call(5, kEager);
+  world_.withdraw(members_[0].agent, capability_.id);
+  engine(members_[0])
+      .set_withdrawn(load<Big64>(capability_.id.bytes.data()).get(), true, world_.now_ns);
+  add_replicas(1);
+  call(5, kEager);
+  EXPECT_EQ(members_[1].begun, 5U);
+}
+
+TEST_F(FreeSlots, AShortOutageDoesNotRepeatARepeatableRequest) {
+  add_replicas(1);
+  call(5, kRepeatable);
+  world_.deny(members_[0].agent);
+  call(1, kRepeatable, 500 * kNsPerMs);
+  world_.deny(members_[0].agent, false);
+  run(2 * kNsPerSecond);
+  EXPECT_EQ(succeeded_, 6U);
+  EXPECT_EQ(members_[0].begun, 6U);
 }
 
 TEST_F(FreeSlots, ADrainedReplicaStopsGettingWaitingCalls) {

@@ -56,7 +56,8 @@ struct Sending : Receiver {
   // The peer's Sender owns it. It is null only while the call leaves this state.
   Outgoing* message = nullptr;
   std::uint32_t offers = 0;  // how many offers preceded the receiver's acceptance
-  bool was_offered = false;  // If false, the receiver may have died before the call began.
+  // For a repeatable request that has skipped its offer, this is when to look for another replica.
+  std::uint64_t reconsider_ns = kNever;
 };
 // The receiver has the message or its first chunk. Further chunks are sent in this state.
 struct AwaitingReply : Receiver {
@@ -138,6 +139,7 @@ struct Call final : MessageSource, Timed, InBlock {
   std::uint64_t first_contact() const noexcept {
     return is<Connecting>() ? as<Connecting>()->first_contact : 0;
   }
+  OfferRoute route() const noexcept { return {options.to.id, options.conversation}; }
   bool wants_reply() const noexcept { return has(SLUICE_ANSWER_WANTED); }
   // Returns whether the call waits for a free handler, rather than in the receiver's queue.
   bool takes_turns() const noexcept { return wants_reply() || upload; }

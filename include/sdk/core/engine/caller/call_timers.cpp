@@ -21,13 +21,6 @@ std::uint64_t CallTimers::extended_ns(const Call& call, std::uint64_t from_ns,
 
 std::uint64_t CallTimers::accept_ns(const Call& call) const noexcept {
   const CallOptions& given = call.options;
-  // A repeatable call soon leaves a silent replica, as its offer would have done.
-  if (const auto* sending = call.as<Sending>();
-      sending != nullptr && !sending->was_offered && call.has(SLUICE_REPEATABLE)) {
-    const std::uint64_t retries_ns = 4 * sending->peer->sender().path().first_timeout_ns();
-    return extended_ns(call, call.attempts.started_ns,
-                       std::clamp(retries_ns, 100 * kNsPerMs, limits::kSilenceNs));
-  }
   // A member that has accepted the offer is no longer what the call waits for.
   const std::uint64_t wait_ns = call.peer() != nullptr && given.to.capability ? 0 : given.wait_ns;
   return extended_ns(call, call.attempts.started_ns,
@@ -78,6 +71,8 @@ std::uint64_t CallTimers::missing_until_ns(const Call& call) const noexcept {
     add(Deadline::kNotAccepted, call.attempts.started_ns + inputs_.options.accept_timeout_ns);
   } else if (!call.is<FanOut>() && !call.is<Buffering>()) {
     add(Deadline::kNotAccepted, accept_ns(call));
+    if (const auto* sending = call.as<Sending>())
+      add(Deadline::kReconsider, sending->reconsider_ns);
   }
   if (const Offer* offer = call.offer()) add(Deadline::kRepeatOffer, offer->due_ns);
   return next;

@@ -19,6 +19,7 @@ struct Deadline {
     kTimeLimit,    // The call's deadline has passed.
     kRestarted,    // After a restart, no proof has come that the message was not received.
     kNotAccepted,  // No receiver was found, or none has acknowledged anything.
+    kReconsider,   // A replica that was chosen without an offer has acknowledged nothing.
     kRepeatOffer,  // The next offer is due.
     kLostContact,  // The receiver has been silent for too long.
     kProbe,        // The receiver has been silent for long enough to be probed.

@@ -265,8 +265,7 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   }
   if (inputs_.options.compresses && !peer.knows_features()) peer.request_probe();
   peer.request_timeout(call.options.silence_ns);
-  call.state.emplace<Sending>(
-      Sending{{.peer = &peer}, message.get(), offers, call.offer() != nullptr});
+  call.state.emplace<Sending>(Sending{{.peer = &peer}, message.get(), offers});
   call.attempts.started_ns = now_ns;
   peer.sender().add(std::move(message));
   update(call, now_ns);
@@ -346,6 +345,8 @@ void Calls::handle_timer(Call& call, std::uint64_t now_ns) {
     case Deadline::kNotAccepted:
       return call.is<Sending>() ? retry_or_fail(call, errors_.timeout_of(call), now_ns)
                                 : fail(call, errors_.timeout_of(call), now_ns);
+    case Deadline::kReconsider:
+      return reconsider(call, now_ns);
     case Deadline::kRepeatOffer:
       return offer(call, now_ns);
     case Deadline::kLostContact:

@@ -145,6 +145,9 @@ class Calls {
   // Returns a replica that has accepted a lookahead offer, or null. If such calls are frequent, it
   // also looks ahead for the next one.
   Peer* take_slot(const Call& call, std::uint64_t now_ns);
+  // Retries a repeatable request whose replica is silent, once another replica has answered an
+  // offer. An outage of the router or of the only replica thus uses up no attempt.
+  void reconsider(Call& call, std::uint64_t now_ns);
   // Makes an offer without a message, for a later call with these options.
   void look_ahead(const CallOptions& like, std::uint64_t now_ns);
   // Queues the call's first or next offer, and sets its timer. A plaintext broadcast that no longer

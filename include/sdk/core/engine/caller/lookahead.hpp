@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <utility>
 
+#include "sdk/core/engine/caller/offer.hpp"
 #include "sdk/core/engine/common/fifo.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/ids.hpp"
@@ -20,8 +20,6 @@ class Lookahead {
   // An acceptance expires after this time, because the router may have removed its replica.
   static constexpr std::uint64_t kValidNs = 250 * kNsPerMs;
 
-  // The capability and the conversation, which together determine the router's choice.
-  using Key = std::pair<Id, std::uint64_t>;
   struct Slot {
     Id replica;
     std::uint64_t incarnation = 0;
@@ -33,7 +31,7 @@ class Lookahead {
   };
 
   // Counts a call, and takes the oldest valid slot. `round_trip_ns` is what an offer may need.
-  Next take(const Key& key, std::uint64_t round_trip_ns, std::uint64_t now_ns) {
+  Next take(const OfferRoute& key, std::uint64_t round_trip_ns, std::uint64_t now_ns) {
     if (series_.size() > kMaxSeries) series_.clear();
     Series& series = series_[key];
     Next next{.slot = std::nullopt, .is_frequent = now_ns < series.until_ns};
@@ -42,10 +40,17 @@ class Lookahead {
       if (const Slot slot = series.slots.pop(); now_ns < slot.until_ns) next.slot = slot;
     return next;
   }
-  void add(const Key& key, const Id& replica, std::uint64_t incarnation, std::uint64_t now_ns) {
+  void add(const OfferRoute& key, const Id& replica, std::uint64_t incarnation,
+           std::uint64_t now_ns) {
+    Series& series = series_[key];
+    series.latest = {replica, incarnation, now_ns + kValidNs};
+    if (series.slots.size() < kMaxSlots) series.slots.push(series.latest);
+  }
+  // Returns whether the latest acceptance came after that time, and from another replica.
+  bool has_alternative(const OfferRoute& key, const Id& replica, std::uint64_t since_ns) const {
     const auto known = series_.find(key);
-    if (known != series_.end() && known->second.slots.size() < kMaxSlots)
-      known->second.slots.push({replica, incarnation, now_ns + kValidNs});
+    return known != series_.end() && known->second.latest.replica != replica &&
+           known->second.latest.until_ns > since_ns + kValidNs;
   }
 
  private:
@@ -56,9 +61,10 @@ class Lookahead {
   struct Series {
     std::uint64_t until_ns = 0;  // A call before this time continues the series.
     Fifo<Slot> slots;
+    Slot latest;
   };
 
-  std::map<Key, Series> series_;
+  std::map<OfferRoute, Series> series_;
 };
 
 }  // namespace sluice::agentlib

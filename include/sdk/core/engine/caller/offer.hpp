@@ -3,8 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <utility>
+
+#include "sluice/base/ids.hpp"
 
 namespace sluice::agentlib {
+
+// The capability and the conversation, which together determine the router's choice of a replica.
+using OfferRoute = std::pair<Id, std::uint64_t>;
 
 // Explains why the answer to an offer has not led to an encrypted channel.
 struct HandshakeProblem {

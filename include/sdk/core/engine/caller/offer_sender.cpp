@@ -52,18 +52,19 @@ void OfferSender::enqueue(Call& call, std::uint64_t now_ns) {
 }
 
 void OfferSender::enqueue_targeted(Call& call, const Id& replica, std::uint64_t now_ns) {
+  transport_.writer().keep_terms(now_ns + WaitingCalls::kMemberNs);
   const Peer* peer = transport_.peers().find(replica);
   if (peer == nullptr || !peer->sender().path().has_allowance() ||
       !inputs_.router.has_no_rules(now_ns) || transport_.is_rate_limited())
     return;
-  call.as<ReplicaSelection>()->set_target(replica);
+  call.as<ReplicaSelection>()->set_target(replica, now_ns + wait_ns(call, now_ns));
   queue_.push(call.id);
 }
 
 void OfferSender::withdraw(Call& call, const Peer* chosen) {
   open_.remove(*call.offer());
   auto* selection = call.as<ReplicaSelection>();
-  if (selection == nullptr || selection->occupied().empty()) return;
+  if (selection == nullptr) return;
   waiting_.remove(call);
   for (const Id& member : selection->occupied()) {
     const Peer* peer = transport_.peers().find(member);
@@ -74,7 +75,7 @@ void OfferSender::withdraw(Call& call, const Peer* chosen) {
 }
 
 void OfferSender::return_ticket(const Peer& peer, std::uint64_t transfer) {
-  if (transport_.refusals().is_full()) return;  // its invitation gets this answer
+  if (transport_.refusals().is_half_full()) return;  // its invitation gets this answer
   transport_.refusals().push({.to = peer.id(),
                               .transfer = transfer,
                               .heard = static_cast<std::uint32_t>(peer.incarnation()),
@@ -100,7 +101,7 @@ void OfferSender::write_targeted(const Call& call, const Id& replica, Datagram& 
   transport_.writer().write_head(out, replica, FrameKind::kOffer, nullptr, now_ns);
   describe(call, out.head, now_ns);
   out.head.envelope.routing_key.set(call.routing_key(replica));
-  out.head.frame.flags |= frame_flag::kAgain;
+  out.head.frame.flags |= frame_flag::kTargeted;
 }
 
 bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {

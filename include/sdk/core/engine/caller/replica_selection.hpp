@@ -3,6 +3,7 @@
 // invites it later (admission.hpp); a one-way message instead joins the shortest queue. One thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
@@ -21,13 +22,14 @@ class ReplicaSelection : public Offer {
   // queues.
   static constexpr std::uint32_t kReplicasTried = 8;
 
+  static constexpr std::size_t kMaxTickets = 64;  // Replicas let older tickets expire.
+
   // A conversation belongs to the replica that the router has chosen last.
   explicit ReplicaSelection(bool is_conversation) noexcept : is_conversation_(is_conversation) {}
 
   // Notes that a replica's handlers are occupied. Returns true once a one-way message has seen all
   // replicas, or enough of them, and should go to least_busy().
   bool note_occupied(const Id& replica, std::uint32_t queue_length) {
-    constexpr std::size_t kMaxTickets = 128;  // Replicas let older tickets expire.
     const bool was_asked = std::erase(occupied_, replica) != 0;
     if (occupied_.size() == kMaxTickets) occupied_.erase(occupied_.begin());
     occupied_.push_back(replica);
@@ -39,13 +41,16 @@ class ReplicaSelection : public Offer {
   }
   // Returns the latest replicas that were occupied, which may hold tickets for the call.
   const std::vector<Id>& occupied() const noexcept { return occupied_; }
+  bool has_met(const Id& replica) const noexcept {
+    return std::ranges::find(occupied_, replica) != occupied_.end();
+  }
   // Returns the replica with the shortest queue or, for a conversation, the latest one.
   const Id& least_busy() const noexcept { return least_busy_; }
   // Returns whether even least_busy() has reported a stalled program.
   bool are_all_stalled() const noexcept { return shortest_queue_ == kStalledQueue; }
   // Returns false if the call is part of a conversation that now belongs to another replica.
   bool accepts_invitation_of(const Id& replica) const noexcept {
-    return !is_conversation_ || occupied_.empty() || occupied_.back() == replica;
+    return !is_conversation_ || was_targeted() || occupied_.empty() || occupied_.back() == replica;
   }
   // Names the process that has returned the request. Its accept frames are ignored for a while,
   // because it could otherwise win the call again before a distant replica can answer.
@@ -55,12 +60,19 @@ class ReplicaSelection : public Offer {
   }
   // Call this for each offer. Routers look beyond the preferred replicas as the result grows.
   std::uint32_t count_earlier_offers() noexcept { return offers_++; }
-  // A targeted offer goes directly to a replica that has become free. This returns the replica
-  // whose answer to one is outstanding.
-  const std::optional<Id>& target() const noexcept { return target_; }
-  void set_target(const std::optional<Id>& replica) noexcept {
+  // A targeted offer goes directly to a replica that has become free. It is not repeated, and
+  // counts as lost at `until_ns`.
+  void set_target(const Id& replica, std::uint64_t until_ns) noexcept {
     target_ = replica;
-    is_target_due_ = replica.has_value();
+    target_until_ns_ = until_ns;
+    is_target_due_ = true;
+  }
+  bool awaits_target(std::uint64_t now_ns) const noexcept {
+    return target_ && now_ns < target_until_ns_;
+  }
+  // Returns whether the replica answers a targeted offer, which then is no longer outstanding.
+  bool take_targeted_answer(const Id& replica) noexcept {
+    return target_ == replica && std::exchange(target_, std::nullopt);
   }
   // Returns the target once, when its offer is written.
   std::optional<Id> take_due_target() noexcept {
@@ -70,9 +82,13 @@ class ReplicaSelection : public Offer {
   void forget_tickets() noexcept { occupied_.clear(); }
 
  private:
+  // A conversation gets targeted offers only if its policy is not sticky.
+  bool was_targeted() const noexcept { return target_until_ns_ != 0; }
+
   std::vector<Id> occupied_;  // The latest answer comes last.
   Id least_busy_;
   std::optional<Id> target_;
+  std::uint64_t target_until_ns_ = 0;
   std::optional<std::uint64_t> avoided_;
   std::uint32_t shortest_queue_ = 0;
   std::uint32_t answers_ = 0;  // how often note_occupied() was called

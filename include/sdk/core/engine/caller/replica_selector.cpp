@@ -14,12 +14,9 @@ void report_answer(const Call& call, const Peer& replica) {
     call.options.observer->on_answer(replica.id());
 }
 
-// Returns whether the replica answers a targeted offer, which then is no longer outstanding.
 bool take_targeted_answer(Call& call, const Peer& replica) noexcept {
   auto* selection = call.as<ReplicaSelection>();
-  if (selection == nullptr || selection->target() != replica.id()) return false;
-  selection->set_target(std::nullopt);
-  return true;
+  return selection != nullptr && selection->take_targeted_answer(replica.id());
 }
 
 }  // namespace
@@ -52,7 +49,7 @@ void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t 
     return;
   }
   if (!is_invitation && !take_targeted_answer(*call, peer))
-    offers_.waiting().note_member(call->options.to.id, peer.id(), now_ns);
+    offers_.waiting().note_member(*call, peer.id(), now_ns);
   report_answer(*call, peer);
   if (pass_over(*call, peer, now_ns)) return;
   const Offer& offer = *call->offer();
@@ -81,6 +78,11 @@ bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t
   if (call == nullptr) return false;
   if (!authorize(*call, peer)) return true;
   const bool is_busy = frame.extra.get() == std::to_underlying(RefuseReason::kBusy);
+  if (take_targeted_answer(*call, peer)) {  // The offers through the router continue as before.
+    if (is_busy && frame.message_type.get() == busy_type::kKeepsTurn)
+      call->as<ReplicaSelection>()->note_occupied(peer.id(), frame.next.get());
+    return true;
+  }
   auto* fan_out = call->as<FanOut>();
   if (fan_out == nullptr) {
     if (!is_busy) report_answer(*call, peer);
@@ -116,11 +118,6 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
     offers_.return_ticket(peer, call.offer()->transfer);
     return calls_.end_lookahead(call, nullptr, now_ns);
   }
-  const bool keeps_turn = frame.message_type.get() == busy_type::kKeepsTurn;
-  if (take_targeted_answer(call, peer)) {  // The offers through the router keep their schedule.
-    if (keeps_turn) call.as<ReplicaSelection>()->note_occupied(peer.id(), frame.next.get());
-    return;
-  }
   Callee& callee = callee_of(peer);
   if (call.is_one_way_by_name() && frame.announces_successor()) {
     callee.is_moving = true;
@@ -146,7 +143,8 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
         call.attempts.rejections;  // only failures may use up the members
   }
   auto* selection = call.as<ReplicaSelection>();
-  if (selection == nullptr || !keeps_turn) return calls_.update(call, now_ns);
+  if (selection == nullptr || frame.message_type.get() != busy_type::kKeepsTurn)
+    return calls_.update(call, now_ns);
   const bool has_seen_enough = selection->note_occupied(peer.id(), frame.next.get());
   if (call.takes_turns()) return wait_for_slot(call, peer, now_ns);
   if (has_seen_enough) {
@@ -160,18 +158,17 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
 }
 
 void ReplicaSelector::wait_for_slot(Call& call, const Peer& occupied, std::uint64_t now_ns) {
-  // A conversation waits for its own replica, and a whole request first becomes an ordinary offer.
-  if (call.options.conversation == 0 && !call.offer()->is_direct) {
+  if (!call.offer()->is_direct) {  // A whole request first becomes an ordinary offer.
     WaitingCalls& waiting = offers_.waiting();
     waiting.add(call);
-    if (waiting.note_member(call.options.to.id, occupied.id(), now_ns)) {
+    if (waiting.note_member(call, occupied.id(), now_ns) &&
+        call.attempts.quick_rejections < ReplicaSelection::kMaxTickets) {
       ++call.attempts.quick_rejections;
       call.offer()->due_ns = now_ns;
+      transport_.writer().keep_terms(now_ns + WaitingCalls::kMemberNs);
     }
     if (const auto free = waiting.take_free(call, now_ns))
       offers_.enqueue_targeted(call, *free, now_ns);
-    if (call.as<ReplicaSelection>()->occupied().size() > 1)
-      transport_.writer().keep_terms(now_ns + WaitingCalls::kMemberNs);
   }
   calls_.update(call, now_ns);
 }

@@ -77,7 +77,7 @@ void ReplyReceiver::note_answer(Call& call, const Peer& replica, const Frame& fr
   calls_.note_answer(call, replica, (frame.flags & frame_flag::kAgain) != 0, now_ns);
   // A replica that fails at once is always free, and must not attract the waiting calls.
   if ((frame.flags & (frame_flag::kLastPart | frame_flag::kError)) != frame_flag::kLastPart) return;
-  if (Call* next = offers_.waiting().note_free(call.options.to.id, replica.id(), now_ns))
+  if (Call* next = offers_.waiting().note_free(call, replica.id(), now_ns))
     offers_.enqueue_targeted(*next, replica.id(), now_ns);
 }
 

@@ -41,9 +41,9 @@ class ReplyReceiver {
   // again, and avoids that replica after repeated rejections. It fails instead if its RetryPolicy
   // says so, if it is a stream, or if its deadline has passed.
   void take_returned(Call& call, std::string why, std::uint64_t now_ns);
-  // Passes chunks to the program in order, up to the first missing one. Without SLUICE_PART it
-  // collects and joins them instead, and fails the call if they need too much memory. The last
-  // chunk goes to deliver_last(), and an error to take_error().
+  // Passes this chunk, if any, and those that have waited for it to the program. Without
+  // SLUICE_PART it collects and joins them instead, and fails the call if they need too much
+  // memory. The last chunk goes to deliver_last(), and an error to take_error().
   void deliver_chunks(Call& call, PartsIn& reply, MessagePtr message, std::uint64_t now_ns);
   // Ends the call successfully with this message, which is dropped for a one-way stream. A call to
   // all replicas instead gets it as a chunk that ends this replica's reply.

@@ -7,40 +7,43 @@ namespace sluice::agentlib {
 namespace {
 
 // A replica that has a ticket for the call invites it anyway.
-bool may_target(const Call& call, const Id& replica) {
+bool may_target(const Call& call, const Id& replica, std::uint64_t now_ns) {
   const ReplicaSelection& selection = *call.as<ReplicaSelection>();
-  return !selection.target() && call.admits(replica) &&
-         std::ranges::find(selection.occupied(), replica) == selection.occupied().end();
+  return !selection.awaits_target(now_ns) && !selection.has_met(replica) && call.admits(replica);
 }
 
 }  // namespace
 
-bool WaitingCalls::Line::has_member(const Id& replica, std::uint64_t now_ns) const {
+// With a sticky policy, a conversation changes its replica far too rarely to have this many.
+bool WaitingCalls::Line::is_eligible(const Id& replica, std::uint64_t now_ns) const {
   const auto member = members.find(replica);
-  return member != members.end() && now_ns < member->second;
+  return member != members.end() && now_ns < member->second &&
+         (!is_conversation || members.size() > 3);
 }
 
 void WaitingCalls::add(Call& call) {
-  constexpr std::size_t kMaxIdleLines = 256;
-  const Id& capability = call.options.to.id;
-  if (lines_.size() >= kMaxIdleLines && !lines_.contains(capability))
+  if (lines_.size() >= max_lines_) {
     std::erase_if(lines_, [](const auto& line) { return line.second.calls.empty(); });
-  lines_[capability].calls.try_emplace(position_of(call), &call);
+    max_lines_ = kMaxIdleLines + (2 * lines_.size());
+  }
+  Line& line = lines_[call.route()];
+  line.is_conversation = call.options.conversation != 0;
+  line.calls.try_emplace(position_of(call), &call);
 }
 
 void WaitingCalls::remove(const Call& call) {
-  if (const auto line = lines_.find(call.options.to.id); line != lines_.end())
+  if (const auto line = lines_.find(call.route()); line != lines_.end())
     line->second.calls.erase(position_of(call));
 }
 
-bool WaitingCalls::has_calls_to(const Id& capability) const {
-  const auto line = lines_.find(capability);
+bool WaitingCalls::has_calls_like(const Call& call) const {
+  const auto line = lines_.find(call.route());
   return line != lines_.end() && !line->second.calls.empty();
 }
 
-bool WaitingCalls::note_member(const Id& capability, const Id& replica, std::uint64_t now_ns) {
+bool WaitingCalls::note_member(const Call& call, const Id& replica, std::uint64_t now_ns) {
   constexpr std::uint32_t kMaxNewMembers = 128;  // This limits the search in a large busy fleet.
-  const auto known = lines_.find(capability);
+  const auto known = lines_.find(call.route());
   if (known == lines_.end()) return false;
   Line& line = known->second;
   if (now_ns >= line.period_end_ns) {
@@ -53,15 +56,15 @@ bool WaitingCalls::note_member(const Id& capability, const Id& replica, std::uin
          ++line.new_members <= kMaxNewMembers;
 }
 
-Call* WaitingCalls::match(const Id& capability, const Id& replica, std::uint64_t now_ns) {
+Call* WaitingCalls::match(const Call& finished, const Id& replica, std::uint64_t now_ns) {
   constexpr std::size_t kMaxExamined = 16;
   constexpr std::size_t kMaxFree = 64;
-  const auto known = lines_.find(capability);
-  if (known == lines_.end() || !known->second.has_member(replica, now_ns)) return nullptr;
+  const auto known = lines_.find(finished.route());
+  if (known == lines_.end() || !known->second.is_eligible(replica, now_ns)) return nullptr;
   Line& line = known->second;
   std::size_t examined = 0;
   for (const auto& [position, call] : line.calls) {
-    if (may_target(*call, replica)) return call;
+    if (may_target(*call, replica, now_ns)) return call;
     if (++examined == kMaxExamined) break;
   }
   std::erase(line.free, replica);
@@ -71,12 +74,12 @@ Call* WaitingCalls::match(const Id& capability, const Id& replica, std::uint64_t
 }
 
 std::optional<Id> WaitingCalls::take_free(const Call& call, std::uint64_t now_ns) {
-  Line& line = lines_[call.options.to.id];
+  Line& line = lines_[call.route()];
   for (auto at = line.free.end(); at != line.free.begin();) {
     const Id replica = *--at;
-    if (!may_target(call, replica)) continue;
+    if (!may_target(call, replica, now_ns)) continue;
     at = line.free.erase(at);
-    if (line.has_member(replica, now_ns)) return replica;
+    if (line.is_eligible(replica, now_ns)) return replica;
   }
   return std::nullopt;
 }

@@ -23,20 +23,22 @@ class WaitingCalls {
   // Adds a call in ReplicaSelection that has met a busy replica, unless it is already waiting.
   void add(Call& call);
   void remove(const Call& call);
-  bool has_calls_to(const Id& capability) const;
+  bool has_calls_like(const Call& call) const;
 
   // Notes a replica's answer to an offer that the router has delivered. Returns true if the replica
   // was not heard recently, which suggests that another offer would also find a new one.
-  bool note_member(const Id& capability, const Id& replica, std::uint64_t now_ns);
+  bool note_member(const Call& call, const Id& replica, std::uint64_t now_ns);
   // Notes that a replica has finished a request. Returns the first waiting call that the replica
   // does not know. Without one, the replica is remembered for take_free().
-  Call* note_free(const Id& capability, const Id& replica, std::uint64_t now_ns) {
-    return lines_.empty() ? nullptr : match(capability, replica, now_ns);
+  Call* note_free(const Call& finished, const Id& replica, std::uint64_t now_ns) {
+    return lines_.empty() ? nullptr : match(finished, replica, now_ns);
   }
   // Removes and returns a remembered replica that does not know this waiting call.
   std::optional<Id> take_free(const Call& call, std::uint64_t now_ns);
 
  private:
+  static constexpr std::size_t kMaxIdleLines = 256;
+
   // Urgent calls come first, and then the older ones.
   using Position = std::pair<int, std::uint64_t>;
 
@@ -46,16 +48,18 @@ class WaitingCalls {
     std::vector<Id> free;                                   // The latest one comes last.
     std::uint64_t period_end_ns = 0;
     std::uint32_t new_members = 0;  // how often note_member() has found one in this period
+    bool is_conversation = false;
 
-    bool has_member(const Id& replica, std::uint64_t now_ns) const;
+    bool is_eligible(const Id& replica, std::uint64_t now_ns) const;
   };
 
   static Position position_of(const Call& call) noexcept {
     return {-call.priority(), call.attempts.order};
   }
-  Call* match(const Id& capability, const Id& replica, std::uint64_t now_ns);
+  Call* match(const Call& finished, const Id& replica, std::uint64_t now_ns);
 
-  std::unordered_map<Id, Line, IdHash> lines_;  // by capability
+  std::map<OfferRoute, Line> lines_;
+  std::size_t max_lines_ = kMaxIdleLines;  // At this size, the lines without calls are forgotten.
 };
 
 }  // namespace sluice::agentlib

@@ -40,8 +40,9 @@ void Gatekeeper::take_offer(Peer& peer, const Received& in, const Frame& frame,
   AdmissionHistory& history = requester_of(peer).history;
   const std::uint32_t size = frame.size.get();
   const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0 ||
-                                (frame.flags & frame_flag::kAgain) != 0;
+                                (frame.flags & frame_flag::kTargeted) != 0;
   if (ignores_broadcast(in.envelope, frame, now_ns)) return;
+  if (is_to_capability && refuse_if_withdrawn(peer, in, frame, now_ns)) return;
   history.routes_tools |= tool_call::is_routed(frame);
   if (const auto why = is_to_capability ? denial_by(access_, in, frame) : 0)
     return transport_.refusals().deny(peer.id(), frame, static_cast<std::uint16_t>(why));
@@ -115,11 +116,35 @@ void Gatekeeper::decide_run(Peer& peer, std::uint64_t sent_to, std::uint64_t now
   if (history.may_run) history.accepted_offers.add(false, now_ns);
 }
 
+void Gatekeeper::set_withdrawn(std::uint64_t capability, bool is_withdrawn, std::uint64_t now_ns) {
+  constexpr std::uint64_t kRememberNs = 2 * kNsPerSecond;
+  constexpr std::size_t kMaxWithdrawn = 4096;
+  if (now_ns >= withdrawn_until_ns_ || withdrawn_.size() >= kMaxWithdrawn) withdrawn_.clear();
+  if (is_withdrawn) {
+    withdrawn_.insert(capability >> 8);
+    withdrawn_until_ns_ = now_ns + kRememberNs;
+  } else {
+    withdrawn_.erase(capability >> 8);
+  }
+}
+
+bool Gatekeeper::refuse_if_withdrawn(const Peer& peer, const Received& in, const Frame& frame,
+                                     std::uint64_t now_ns) {
+  if (now_ns >= withdrawn_until_ns_ || !withdrawn_.contains(addressed(in.envelope) >> 8) ||
+      !is_for_any_member(peer, in.envelope) ||
+      peer.incoming().has_begun(false, frame.transfer.get(), 0))
+    return false;
+  transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedOther,
+                               busy_type::kLeaving);
+  return true;
+}
+
 // ---- Messages.
 
 bool Gatekeeper::admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
   if (ignores_broadcast(in.envelope, frame, now_ns)) return false;
+  if (!withdrawn_.empty() && refuse_if_withdrawn(peer, in, frame, now_ns)) return false;
   if (const std::uint16_t why = denial_by(access_, in, frame))
     return transport_.refusals().deny(peer.id(), frame, why), false;
   // Its sender may have asked another member since, so a late copy of a refused packet is refused.

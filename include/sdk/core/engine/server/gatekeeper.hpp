@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 
 #include "sdk/core/engine/server/stream_receiver.hpp"
 
@@ -39,6 +40,9 @@ class Gatekeeper {
   // may if nothing waits and the agent is not draining. Acknowledgements carry the result, and the
   // message is expected like that of an accepted offer.
   void decide_run(Peer& peer, std::uint64_t sent_to, std::uint64_t now_ns);
+  // Callers remember a replica for a moment after routers have removed it. Their calls to a
+  // withdrawn capability are refused during that time, so that they go to another replica.
+  void set_withdrawn(std::uint64_t capability, bool is_withdrawn, std::uint64_t now_ns);
   // Returns whether another replica could take the message in place of this one.
   bool is_for_any_member(const Peer& peer, const Envelope& envelope) const noexcept;
 
@@ -54,6 +58,9 @@ class Gatekeeper {
   void complete_refusal(Frame& frame) const noexcept;
 
  private:
+  // Returns whether it has refused the frame; see set_withdrawn().
+  bool refuse_if_withdrawn(const Peer& peer, const Received& in, const Frame& frame,
+                           std::uint64_t now_ns);
   // Builds a ticket with the offer's age and priority, and returns the verdict of Admission. For
   // kRefuse, it also queues the busy refusal.
   Admission::Verdict judge_offer(Peer& peer, const Received& in, const Frame& frame,
@@ -82,6 +89,8 @@ class Gatekeeper {
   Admission& admission_;
   Handlers& handlers_;       // is only asked for room and for the number of waiting messages
   StreamReceiver& streams_;  // is only asked whether a new stream may start
+  std::set<std::uint64_t> withdrawn_;  // the first 7 bytes of each capability's id
+  std::uint64_t withdrawn_until_ns_ = 0;
 };
 
 }  // namespace sluice::agentlib

@@ -53,8 +53,9 @@ class StreamReceiver {
   // Returns whether the stream's window and the memory budget allow a new chunk. If memory for
   // joining is short, this may make the request the favoured one.
   bool has_room_for(const Request& request, const Frame& frame);
-  // Moves the chunks that are now in order to Input::parts. Then it calls deliver_joined() for a
-  // complete stream that is to be joined, or queues SLUICE_EVENT_READABLE if the program waits.
+  // Moves this chunk, if any, and those that have waited for it to Input::parts. Then it calls
+  // deliver_joined() for a complete stream that is to be joined, or queues SLUICE_EVENT_READABLE if
+  // the program waits.
   void deliver_chunks(Request& request, MessagePtr part);
   // Joins a complete stream, and queues it for a handler. A one-way stream is confirmed to its
   // sender at once. If joining fails, the request ends with an error.

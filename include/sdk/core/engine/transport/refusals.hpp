@@ -34,11 +34,15 @@ class Refusals {
   void deny(const Id& to, const Frame& frame, std::uint16_t why);
   // Adds a refusal without counting it, even if the queue is full.
   void push(const Refusal& refusal) { queue_.push(refusal); }
-  bool is_full() const noexcept { return queue_.size() >= 1024; }
+  bool is_full() const noexcept { return queue_.size() >= kMaxQueued; }
+  // Frames that can be omitted leave the second half to the others.
+  bool is_half_full() const noexcept { return queue_.size() >= kMaxQueued / 2; }
   bool empty() const noexcept { return queue_.empty(); }
   Refusal pop() { return queue_.pop(); }
 
  private:
+  static constexpr std::size_t kMaxQueued = 8192;  // This covers a whole window of messages.
+
   Counters& tally_;
   Fifo<Refusal> queue_;
 };
