@@ -34,12 +34,15 @@ Payload batch_of(std::span<const Delivery> deliveries) {
 
 // Returns how many more records may be in flight. The first one finds out whether the subscriber
 // keeps their order, and a single one also probes a subscriber that is full.
-std::size_t Feed::window(const ReceiverQueue& receiver) const noexcept {
+std::size_t Feed::window(const ReceiverStatus& status) const noexcept {
+  const ReceiverQueue& receiver = status.queue;
   constexpr std::size_t kMaxBytes = 4 << 20;
   if (sent_.size() >= max_calls_ || sent_bytes_ >= kMaxBytes) return 0;
   std::size_t limit = 1;
   if (receiver.room)
     limit = *receiver.room == 0 ? TransferWindow::kTransfers : std::max(*receiver.room - 1, 1U);
+  // A subscriber that keeps up makes room while the records travel.
+  if (receiver.backlog == 0) limit += std::min<std::size_t>(status.in_transit, limit / 2);
   return limit - std::min(limit, sent_records_);
 }
 
@@ -59,10 +62,11 @@ std::size_t Feed::batchable(std::size_t limit) const noexcept {
 bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) {
   if (queue_.empty()) return false;
   if (engine.is_rate_limited()) max_calls_ = kMinCalls;
-  const ReceiverQueue receiver = engine.receiver_status(subscriber_).queue;
+  const ReceiverStatus receiver = engine.receiver_status(subscriber_);
   const std::size_t room = window(receiver);
   if (room == 0) return false;
-  const bool may_batch = queue_.size() > 1 && receiver.keeps_order() && engine.may_batch(now_ns);
+  const bool may_batch =
+      queue_.size() > 1 && receiver.queue.keeps_order() && engine.may_batch(now_ns);
   const std::size_t count = may_batch ? std::max<std::size_t>(batchable(room), 1) : 1;
   Sent& sent = sent_.emplace_back();
   sent.time_ns = now_ns;

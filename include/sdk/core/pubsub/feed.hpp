@@ -49,7 +49,7 @@ class Feed {
   static constexpr std::size_t kMinCalls = 8;
 
   // Returns how many more records may be in flight.
-  std::size_t window(const ReceiverQueue& receiver) const noexcept;
+  std::size_t window(const ReceiverStatus& status) const noexcept;
   // Returns how many of the next records can share a message, up to `limit`.
   std::size_t batchable(std::size_t limit) const noexcept;
 

@@ -20,7 +20,8 @@ struct ReceiverStatus {
   ReceiverQueue queue = {};    // the room and the backlog that it has last stated
   // Its authenticated identity, which is null in plaintext, and valid until the next input.
   const PeerIdentity* identity =
-      nullptr;  // It is null in plaintext, and valid until the next input.
+      nullptr;                   // It is null in plaintext, and valid until the next input.
+  std::uint32_t in_transit = 0;  // how many messages the path to it holds
 };
 
 class CallerSide {
@@ -42,7 +43,8 @@ class CallerSide {
   const OfferSender& offers() const noexcept { return offers_; }
 
   static ReceiverStatus status_of(const Peer& peer) {
-    return {peer.incarnation() != 0, peer.heard_ns(), callee_of(peer).queue, peer.identity().get()};
+    return {peer.incarnation() != 0, peer.heard_ns(), callee_of(peer).queue, peer.identity().get(),
+            peer.sender().path().extra_messages()};
   }
   // Reads the state of the peer's queue from an acknowledgement frame.
   static void note_queue(Peer& peer, const Frame& ack) {

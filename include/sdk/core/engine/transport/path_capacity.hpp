@@ -52,12 +52,14 @@ class PathCapacity {
     peak_ = {std::max(peak_.bytes, round_.bytes), std::max(peak_.packets, round_.packets)};
   }
   void note_overflow(std::uint64_t now_ns) noexcept {
-    cautious_until_ns_ = now_ns + (10 * kNsPerSecond);
+    cautious_until_ns_ = now_ns + (kCautiousRounds * base_ns_);
   }
   // Call this when the receiver has no room.
   void reset() noexcept { peak_ = round_ = {}; }
 
  private:
+  static constexpr std::uint64_t kCautiousRounds = 16;
+
   struct Amount {
     std::uint32_t bytes = 0;
     std::uint32_t packets = 0;
