@@ -65,7 +65,7 @@ add_user_rows() {
   done
   add_row sealed backlog 1000 @three 3 work_ms=100
   add_row sealed backlog 1000 @forty 40 work_ms=100 busy=37
-  # With loss, the queued messages would exceed the 10 s within which a receiver must accept them.
+  # With loss, the queued messages would take more than a minute to arrive.
   [[ $link = *:* ]] || add_row sealed suspended 100000 memory_mb=8 burst_mb=64
 }
 

@@ -179,6 +179,15 @@ TEST_F(LongPath, AReceiverWithLittleMemoryLimitsTheBytesInTransit) {
   EXPECT_GT(receive_ms(), 20U * 4000 / 256);
 }
 
+TEST_F(LongPath, ABurstBeyondTheReceiversMemoryWaitsAtTheSender) {
+  world_[b_].options().max_memory = 1 << 20;
+  transfer_ms(100'000);
+  for (int i = 0; i < 100; ++i)
+    ask(to(b_), 50'000);
+  EXPECT_EQ(run(kNsPerSecond).replies, 100U);
+  EXPECT_EQ(world_[b_].tally()[Counter::kRefusedFull], 0U);
+}
+
 // Reno's window at this loss is 17 segments (RFC 9438, section 5.1), or 1.2 MB/s.
 TEST_F(LongPath, LossSlowsItDownAsMuchAsTcp) {
   world_.weather().loss = 0.005;

@@ -26,6 +26,7 @@ class Path {
     allowance_ =
         static_cast<std::uint32_t>(std::min<std::uint64_t>(bytes, CongestionWindow::kMaxBytes));
   }
+  std::uint32_t allowance() const noexcept { return allowance_; }
   bool has_allowance() const noexcept { return allowance_ != 0; }
   // Returns whether the windows grow beyond their fixed sizes.
   bool is_scaled() const noexcept { return capacity_.is_long() && has_allowance(); }

@@ -43,10 +43,11 @@ std::unique_ptr<Outgoing> Sender::remove(Outgoing* message) {
   if (message->in_flight != 0) settle_all(*message);
   forget_settled();
   forget_probed(*message);
+  if (message->is_reserved) reserved_bytes_ -= message->payload.size();
   const auto is_it = [message](const Outgoing* other) { return other == message; };
   if (message->queued) {
     ready_.erase_if(is_it);
-    beyond_span_.erase_if(is_it);
+    deferred_.erase_if(is_it);
   }
   if (!held_parts_.empty() && message->kind == FrameKind::kPiece)
     held_parts_.erase({message->sequence(), message->part});
@@ -116,15 +117,14 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
   if (to_sound_.message != nullptr) return sound(now_ns);
   if (!may_send()) return std::nullopt;
   most = std::min(most, size_.most(now_ns) - head_bytes_);
-  while (!beyond_span_.empty() && !exceeds_span(*beyond_span_.front()))
-    ready_.push(beyond_span_.pop());
+  if (!deferred_.empty() && !must_wait(*deferred_.front())) ready_.push(deferred_.pop());
   if (!waiting_.empty()) begin_waiting();
   while (!ready_.empty()) {
     Outgoing& message = *ready_.pop();
     message.queued = false;
-    if (exceeds_span(message)) {
+    if (must_wait(message)) {
       message.queued = true;
-      beyond_span_.push_in_order(&message, is_earlier);
+      deferred_.push_in_order(&message, is_earlier);
       continue;
     }
     if (message.hold_ns > now_ns) continue;  // advance() queues it again
@@ -169,7 +169,7 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
   };
   const Outgoing& head = *first.message;
   const Outgoing& next = *ready_.front();
-  return next.sent == 0 && next.hold_ns <= now_ns && !exceeds_span(next) && is_plain(next) &&
+  return next.sent == 0 && next.hold_ns <= now_ns && !must_wait(next) && is_plain(next) &&
          is_plain(head) && !first.is_repeated &&
          first.bytes.to - first.bytes.from == head.payload.size() &&
          next.priority == head.priority && next.key == head.key &&
@@ -195,6 +195,10 @@ std::vector<std::uint32_t> Sender::followers_of(std::uint32_t packet) const {
 
 Sender::Piece Sender::send(Outgoing& message, Range bytes, std::uint64_t now_ns) {
   const Piece piece = enter({&message, bytes, now_ns});
+  if (message.needs_reservation()) {
+    message.is_reserved = true;
+    reserved_bytes_ += message.payload.size();
+  }
   if (message.sent == 0) message.first_packet = piece.packet;
   if (message.sent < Outgoing::kTracked) {
     message.packets[message.sent] = piece.packet;
@@ -552,8 +556,10 @@ void Sender::repeat_all() {
 
 Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t proof_due_ns) {
   Arrived old;
+  reserved_bytes_ = 0;
   for (std::size_t i = messages_.size(); i-- > 0;) {
     Outgoing& message = *messages_[i];
+    message.is_reserved = false;
     if (message.sent == 0) continue;
     // Any frame can show the restart, so the refusals of recent packets may still be on their way.
     const bool is_recent =

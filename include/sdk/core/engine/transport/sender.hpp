@@ -81,6 +81,11 @@ struct Outgoing : InBlock {
     return !begun || next < payload.size() || denied == sent;
   }
 
+  // Large messages take turns, and each occupies its full size at the receiver from the start.
+  bool needs_reservation() const noexcept {
+    return payload.size() > (16U << 10) && !is_reserved && is_numbered() && !is_ordered;
+  }
+
   // Returns whether only other messages hold this one up: nothing of it is in flight or paused.
   bool is_waiting_for_turn() const noexcept { return in_flight == 0 && hold_ns == 0; }
   // Returns when a fragment was last acknowledged, or 0 if none was.
@@ -118,6 +123,7 @@ struct Outgoing : InBlock {
   bool begun = false;
   bool queued = false;  // for a turn, or behind the leader of its lane
   bool is_leader = false;
+  bool is_reserved = false;  // It counts in Sender::reserved_bytes_.
 };
 
 class Sender {
@@ -258,10 +264,14 @@ class Sender {
   std::uint64_t overdue_ns() const noexcept {
     return std::max(log_.front().time_ns, timed_out_ns_) + path_.timeout_ns();
   }
-  // Returns whether the receiver could mistake older open transfers for finished ones after this
-  // message. That can happen when it has restarted, possibly with an earlier release.
-  bool exceeds_span(const Outgoing& message) const noexcept {
-    return !path_.has_allowance() && message.is_numbered() &&
+  // Returns whether the receiver has no room for the message until earlier ones have ended.
+  bool must_wait(const Outgoing& message) const noexcept {
+    if (path_.has_allowance())
+      return reserved_bytes_ != 0 && message.needs_reservation() &&
+             reserved_bytes_ + message.payload.size() > path_.allowance();
+    // After a restart, the receiver may be of an earlier release, which would mistake the older
+    // open transfers for finished ones.
+    return message.is_numbered() &&
            message.transfer - numbers_.oldest() >= TransferWindow::kTransfers;
   }
   void measure(const Sent& acknowledged, std::uint64_t now_ns) noexcept {
@@ -303,9 +313,9 @@ class Sender {
   }
 
   std::vector<std::unique_ptr<Outgoing>> messages_;
-  Fifo<Outgoing*> ready_;        // messages with something to send, in turns
-  Fifo<Outgoing*> waiting_;      // messages without a number yet
-  Fifo<Outgoing*> beyond_span_;  // messages that wait because of exceeds_span(), in order
+  Fifo<Outgoing*> ready_;     // messages with something to send, in turns
+  Fifo<Outgoing*> waiting_;   // messages without a number yet
+  Fifo<Outgoing*> deferred_;  // messages that wait because of must_wait(), in order
   std::map<Outgoing::Sequence, SequenceQueue> lanes_;
   // The replies and chunks for which the receiver had no room, by sequence and number.
   std::map<std::pair<Outgoing::Sequence, std::uint32_t>, Outgoing*> held_parts_;
@@ -315,7 +325,8 @@ class Sender {
   std::uint32_t head_bytes_;
   std::vector<Probed> probed_;  // oldest first
   std::vector<Suspect> suspects_;
-  bool may_undo_ = false;  // all losses since Path::remember() may be false
+  bool may_undo_ = false;             // all losses since Path::remember() may be false
+  std::uint64_t reserved_bytes_ = 0;  // the size of the large messages that have begun to travel
   std::uint64_t progress_ns_ = 0;
   Sent to_sound_;                   // the long probe that sound() follows
   bool sounds_ = false;             // after the next long probe
