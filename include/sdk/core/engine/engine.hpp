@@ -75,6 +75,10 @@ class Engine {
   // Serving. Call set_time() before reply() and done(), so that handlers are timed correctly.
   void set_time(std::uint64_t now_ns) noexcept { inputs_.now_ns = now_ns; }
   Access& access() noexcept { return access_; }
+  // Call this when the program stops or resumes serving one capability.
+  void set_withdrawn(std::uint64_t capability, bool is_withdrawn, std::uint64_t now_ns) {
+    server_.gatekeeper().set_withdrawn(capability, is_withdrawn, now_ns);
+  }
   // Sets how many messages to the capability are handled at a time; see Admission::limit().
   void limit(std::uint64_t capability, std::uint32_t count) {
     server_.admission().limit(capability, count, inputs_.now_ns);
@@ -180,6 +184,10 @@ class Engine {
   void repeat_all(std::uint64_t now_ns);
   // Returns whether anything has depended on the router's terms since the last call.
   bool needs_terms() noexcept { return transport_.writer().take_terms_request(); }
+  // Returns until when the terms must also be renewed without that.
+  std::uint64_t needs_terms_until_ns() const noexcept {
+    return transport_.writer().terms_until_ns();
+  }
   // Asks an agent for an acknowledgement, which also states its features.
   void probe(const Id& agent, std::uint64_t now_ns) { transport_.probe(agent, now_ns); }
   // The driver and the encryption layer build and refuse frames through this.

@@ -71,6 +71,8 @@ std::uint64_t CallTimers::missing_until_ns(const Call& call) const noexcept {
     add(Deadline::kNotAccepted, call.attempts.started_ns + inputs_.options.accept_timeout_ns);
   } else if (!call.is<FanOut>() && !call.is<Buffering>()) {
     add(Deadline::kNotAccepted, accept_ns(call));
+    if (const auto* sending = call.as<Sending>())
+      add(Deadline::kReconsider, sending->reconsider_ns);
   }
   if (const Offer* offer = call.offer()) add(Deadline::kRepeatOffer, offer->due_ns);
   return next;

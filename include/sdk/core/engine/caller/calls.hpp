@@ -10,6 +10,7 @@
 #include "sdk/core/engine/caller/call_errors.hpp"
 #include "sdk/core/engine/caller/call_statistics.hpp"
 #include "sdk/core/engine/caller/call_timers.hpp"
+#include "sdk/core/engine/caller/lookahead.hpp"
 #include "sdk/core/engine/caller/offer_sender.hpp"
 #include "sdk/core/engine/common/slots.hpp"
 
@@ -110,6 +111,8 @@ class Calls {
   void update(Call& call, std::uint64_t now_ns);
   // Notes a replica's answer. With `allows_run`, the next call may go there without an offer.
   void note_answer(Call& call, const Peer& replica, bool allows_run, std::uint64_t now_ns);
+  // Destroys a lookahead call, and remembers the replica that has accepted it, if there is one.
+  void end_lookahead(Call& call, const Peer* accepter, std::uint64_t now_ns);
 
   // Streamed replies. Passes a chunk to the program, which calls note_chunk_fetched() for it.
   void emit_chunk(Call& call, MessagePtr message);
@@ -131,13 +134,22 @@ class Calls {
   bool may_compress_chunks(std::uint64_t id) const noexcept;
 
  private:
-  // Starts an attempt. The message goes directly to an established agent or to the replica of a
-  // run. Otherwise the call enters Connecting, ReplicaSelection or FanOut, and makes its first
-  // offer. It fails if there are too many peers, or a plaintext broadcast exceeds one datagram.
+  // Starts an attempt. The message goes directly to an established agent or to a replica with a
+  // known free slot. Otherwise the call enters Connecting, ReplicaSelection or FanOut, and makes
+  // its first offer. It fails if there are too many peers, or a plaintext broadcast exceeds one
+  // datagram.
   void begin(Call& call, std::uint64_t now_ns);
   // Sends the message without an offer if a replica allows that, and returns whether it did. It
   // also sets Call::run, and requests the router's terms, on which runs depend.
-  bool continue_run(Call& call, std::uint64_t now_ns);
+  bool skip_offer(Call& call, std::uint64_t now_ns);
+  // Returns a replica that has accepted a lookahead offer, or null. If such calls are frequent, it
+  // also looks ahead for the next one.
+  Peer* take_slot(const Call& call, std::uint64_t now_ns);
+  // Retries a repeatable request whose replica is silent, once another replica has answered an
+  // offer. An outage of the router or of the only replica thus uses up no attempt.
+  void reconsider(Call& call, std::uint64_t now_ns);
+  // Makes an offer without a message, for a later call with these options.
+  void look_ahead(const CallOptions& like, std::uint64_t now_ns);
   // Queues the call's first or next offer, and sets its timer. A plaintext broadcast that no longer
   // fits into a datagram goes back to begin().
   void offer(Call& call, std::uint64_t now_ns);
@@ -168,8 +180,9 @@ class Calls {
   void emit_internal(sluice_event_kind kind, const Call& call, MessagePtr message,
                      Failure&& failure);
 
-  // Returns whether the limits on unacknowledged chunks and on memory allow another chunk.
-  bool is_writable(const Call& call) const noexcept;
+  // Returns whether the limits on unacknowledged chunks and on memory allow another chunk, and
+  // `spare_chunks` more.
+  bool is_writable(const Call& call, std::uint32_t spare_chunks = 0) const noexcept;
   // Hands the waiting chunks to the transport once the first one has arrived. In Buffering, it
   // calls buffer_chunks() instead.
   void send_chunks(Call& call, std::uint64_t now_ns);
@@ -178,7 +191,7 @@ class Calls {
   void buffer_chunks(Call& call, std::uint64_t now_ns);
   // Subtracts an acknowledged chunk from its Upload, and calls notify_writable().
   void take_arrived_chunk(const Peer& peer, const Outgoing& part);
-  // Queues SLUICE_EVENT_WRITABLE if the program waits for it, and half of the window is free.
+  // Queues SLUICE_EVENT_WRITABLE if the program waits for it, and several chunks fit.
   void notify_writable(Call& call);
 
   const EngineInputs& inputs_;
@@ -193,6 +206,7 @@ class Calls {
   CallTimers timers_{inputs_, transport_.interruptions()};
   Slots<Call> calls_;
   Runs runs_;  // the permissions to send to a replica without an offer
+  Lookahead lookahead_;
   ChunkJoiner joiner_{memory_};
   std::optional<Failure> denial_;
   std::uint64_t submitted_ = 0;  // the number of calls so far

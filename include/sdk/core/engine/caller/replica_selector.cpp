@@ -14,6 +14,11 @@ void report_answer(const Call& call, const Peer& replica) {
     call.options.observer->on_answer(replica.id());
 }
 
+bool take_targeted_answer(Call& call, const Peer& replica) noexcept {
+  auto* selection = call.as<ReplicaSelection>();
+  return selection != nullptr && selection->take_targeted_answer(replica.id());
+}
+
 }  // namespace
 
 void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
@@ -43,6 +48,8 @@ void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t 
     selection->unanswered = 0;
     return;
   }
+  if (!is_invitation && !take_targeted_answer(*call, peer))
+    offers_.waiting().note_member(*call, peer.id(), now_ns);
   report_answer(*call, peer);
   if (pass_over(*call, peer, now_ns)) return;
   const Offer& offer = *call->offer();
@@ -71,6 +78,11 @@ bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t
   if (call == nullptr) return false;
   if (!authorize(*call, peer)) return true;
   const bool is_busy = frame.extra.get() == std::to_underlying(RefuseReason::kBusy);
+  if (take_targeted_answer(*call, peer)) {  // The offers through the router continue as before.
+    if (is_busy && frame.message_type.get() == busy_type::kKeepsTurn)
+      call->as<ReplicaSelection>()->note_occupied(peer.id(), frame.next.get());
+    return true;
+  }
   auto* fan_out = call->as<FanOut>();
   if (fan_out == nullptr) {
     if (!is_busy) report_answer(*call, peer);
@@ -102,6 +114,10 @@ bool ReplicaSelector::pass_over(Call& call, Peer& replica, std::uint64_t now_ns)
 }
 
 void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+  if (call.is_lookahead) {
+    offers_.return_ticket(peer, call.offer()->transfer);
+    return calls_.end_lookahead(call, nullptr, now_ns);
+  }
   Callee& callee = callee_of(peer);
   if (call.is_one_way_by_name() && frame.announces_successor()) {
     callee.is_moving = true;
@@ -117,7 +133,8 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
   call.offer()->may_have_arrived = false;
   const std::uint32_t max_doublings = call.options.retry->max_backoff_doublings;
   call.offer()->due_ns =
-      now_ns + limits::busy_wait_ns(std::min(call.attempts.rejections++, max_doublings));
+      now_ns + limits::busy_wait_ns(std::min(
+                   call.attempts.rejections++ - call.attempts.quick_rejections, max_doublings));
   if (frame.size.get() == kAtWorkSize) {
     // The call waits for its turn, as it would in the member's queue, or for a successor.
     call.attempts.started_ns = now_ns;
@@ -129,7 +146,7 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
   if (selection == nullptr || frame.message_type.get() != busy_type::kKeepsTurn)
     return calls_.update(call, now_ns);
   const bool has_seen_enough = selection->note_occupied(peer.id(), frame.next.get());
-  if (call.takes_turns()) return calls_.update(call, now_ns);
+  if (call.takes_turns()) return wait_for_slot(call, peer, now_ns);
   if (has_seen_enough) {
     Peer* member = transport_.peers().find(selection->least_busy());
     return calls_.choose(call, member != nullptr ? *member : peer, now_ns);
@@ -137,6 +154,22 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
   // Calls that offer in step would each meet the same member again and again.
   selection->due_ns =
       now_ns + (selection->are_all_stalled() ? offers_.open().random() % (2 * kNsPerMs) : 0);
+  calls_.update(call, now_ns);
+}
+
+void ReplicaSelector::wait_for_slot(Call& call, const Peer& occupied, std::uint64_t now_ns) {
+  if (!call.offer()->is_direct) {  // A whole request first becomes an ordinary offer.
+    WaitingCalls& waiting = offers_.waiting();
+    waiting.add(call);
+    if (waiting.note_member(call, occupied.id(), now_ns) &&
+        call.attempts.quick_rejections < ReplicaSelection::kMaxTickets) {
+      ++call.attempts.quick_rejections;
+      call.offer()->due_ns = now_ns;
+      transport_.writer().keep_terms(now_ns + WaitingCalls::kMemberNs);
+    }
+    if (const auto free = waiting.take_free(call, now_ns))
+      offers_.enqueue_targeted(call, *free, now_ns);
+  }
   calls_.update(call, now_ns);
 }
 

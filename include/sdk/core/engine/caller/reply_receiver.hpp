@@ -25,6 +25,8 @@ class ReplyReceiver {
   void take_list(Peer& peer, Bytes list, std::uint64_t now_ns);
 
  private:
+  // Lets the next call, or one that waits, use the slot that this reply has freed.
+  void note_answer(Call& call, const Peer& replica, const Frame& frame, std::uint64_t now_ns);
   // Returns the call that awaits this reply, or null. If an offer contained the whole request, the
   // reply may be its first answer, and this function then binds the call to the peer.
   Call* find_call(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
@@ -39,10 +41,10 @@ class ReplyReceiver {
   // again, and avoids that replica after repeated rejections. It fails instead if its RetryPolicy
   // says so, if it is a stream, or if its deadline has passed.
   void take_returned(Call& call, std::string why, std::uint64_t now_ns);
-  // Passes chunks to the program in order, up to the first missing one. Without SLUICE_PART it
-  // collects and joins them instead, and fails the call if they need too much memory. The last
-  // chunk goes to deliver_last(), and an error to take_error().
-  void deliver_chunks(Call& call, PartsIn& reply, std::uint64_t now_ns);
+  // Passes this chunk, if any, and those that have waited for it to the program. Without
+  // SLUICE_PART it collects and joins them instead, and fails the call if they need too much
+  // memory. The last chunk goes to deliver_last(), and an error to take_error().
+  void deliver_chunks(Call& call, PartsIn& reply, MessagePtr message, std::uint64_t now_ns);
   // Ends the call successfully with this message, which is dropped for a one-way stream. A call to
   // all replicas instead gets it as a chunk that ends this replica's reply.
   void deliver_last(Call& call, PartsIn& reply, MessagePtr message);

@@ -9,6 +9,7 @@
 #include <memory>
 #include <utility>
 
+#include "sdk/core/engine/common/chunks.hpp"
 #include "sdk/core/engine/common/limits.hpp"
 #include "sdk/core/engine/common/peer_identity.hpp"
 #include "sdk/core/engine/transport/acknowledgements.hpp"
@@ -67,7 +68,7 @@ class Peer {
   // Returns whether the next fragment must still wait. If so, next_ns() includes the wait's end.
   bool wait_for_pacing(std::uint64_t now_ns) noexcept {
     pacing_.is_waiting = now_ns < pacing_.next_ns;
-    return pacing_.is_waiting;
+    return pacing_.is_waiting || sender_.waits_for_pacer(now_ns);
   }
 
   // Returns who has sent the latest frame, or null if that frame was plaintext.
@@ -99,6 +100,24 @@ class Peer {
   bool knows_features() const noexcept { return knows_features_; }
   // `feature` is an agent_feature.
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
+  // Reads the peer's limits from a frame. Only acknowledgement frames state the allowance, and
+  // quick replies replace those, so a busy long path asks for one.
+  void take_limits(const Frame& frame, std::uint64_t now_ns) noexcept {
+    Path& path = sender_.path();
+    path.set_credit(frame.credit.get());
+    if (frame.kind() == FrameKind::kAck) {
+      path.set_allowance(frame.transfer.get());
+      const std::uint16_t overflows = frame.message_type.get();
+      if (std::exchange(overflows_, overflows) != overflows && knows_allowance_)
+        path.note_overflow(now_ns);
+      knows_allowance_ = true;
+    } else if (!knows_allowance_ && path.capacity().packets() >= limits::kMaxChunksInFlight) {
+      request_probe();
+    }
+  }
+  ChunkWindow chunk_window() const noexcept {
+    return {sender_.path().extra_messages(), sender_.path().extra_bytes()};
+  }
   // Returns the frame flags without those that the peer's current process does not understand. The
   // peer may have restarted with an older release since a message was queued.
   std::uint8_t supported_flags(std::uint8_t flags) const noexcept {
@@ -179,7 +198,7 @@ class Peer {
     bool echo = false;     // asks for an echo, which programs without this library also send
     bool timeout = false;  // announces requested_timeout_s()
   };
-  // Spaces out the fragments to the peer.
+  // Spaces out the fragments to the peer under a rate limit.
   struct Pacing {
     std::uint64_t next_ns = 0;  // No fragment is sent before this time.
     bool is_waiting = false;    // The peer's timer must fire at that time.
@@ -209,8 +228,10 @@ class Peer {
   std::uint32_t ignored_accepts_ = 0;   // accept frames since the peer last named this process
   std::uint32_t features_ = 0;          // the peer's agent_feature bits and its jumbo size
   std::uint32_t requested_timeout_s_ = 0;
-  std::uint8_t echoes_ = 0;  // echo replies from a peer that has never sent a frame
+  std::uint16_t overflows_ = 0;  // the count of socket drops that the peer has last stated
+  std::uint8_t echoes_ = 0;      // echo replies from a peer that has never sent a frame
   bool knows_features_ = false;
+  bool knows_allowance_ = false;
   bool owes_replies_ = false;
   Pending pending_;
   Pacing pacing_;

@@ -18,6 +18,10 @@ bool may_have_arrived_before(std::uint32_t packet, const Outgoing& message) noex
   return message.denied + later != message.sent;
 }
 
+bool is_earlier(const Outgoing* one, const Outgoing* other) noexcept {
+  return one->precedes(*other);
+}
+
 }  // namespace
 
 void Sender::add(std::unique_ptr<Outgoing> message) {
@@ -36,12 +40,17 @@ void Sender::add(std::unique_ptr<Outgoing> message) {
 }
 
 std::unique_ptr<Outgoing> Sender::remove(Outgoing* message) {
-  for (std::size_t i = 0; message->in_flight != 0 && i < log_.size(); ++i)
-    if (log_[i].message == message) settle(log_[i]);
+  if (message->in_flight != 0) settle_all(*message);
   forget_settled();
   forget_probed(*message);
+  if (message->is_reserved) reserved_bytes_ -= message->payload.size();
   const auto is_it = [message](const Outgoing* other) { return other == message; };
-  if (message->queued) ready_.erase_if(is_it);
+  if (message->queued) {
+    ready_.erase_if(is_it);
+    deferred_.erase_if(is_it);
+  }
+  if (!held_parts_.empty() && message->kind == FrameKind::kPiece)
+    held_parts_.erase({message->sequence(), message->part});
   if (message->queued || message->is_leader) leave_lane(*message);
   if (message->is_numbered()) {
     if (message->begun) {
@@ -63,7 +72,10 @@ void Sender::queue(Outgoing& message) {
 }
 
 void Sender::begin_waiting() {
-  while (!waiting_.empty() && numbers_.may_begin()) {
+  // Messages take turns, so too many at once would all stay incomplete at the receiver.
+  while (
+      !waiting_.empty() &&
+      numbers_.may_begin(ready_.size() < TransferWindow::kTransfers ? path_.extra_messages() : 0)) {
     Outgoing& message = *waiting_.pop();
     message.transfer = numbers_.begin();
     message.begun = true;
@@ -82,8 +94,7 @@ void Sender::begin_waiting() {
   }
   if (message.sent != 0 || message.precedes(*at->second.leader)) return true;
   message.queued = true;
-  at->second.behind.push_in_order(
-      &message, [](const Outgoing* one, const Outgoing* other) { return one->precedes(*other); });
+  at->second.behind.push_in_order(&message, is_earlier);
   return false;
 }
 
@@ -106,10 +117,16 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
   if (to_sound_.message != nullptr) return sound(now_ns);
   if (!may_send()) return std::nullopt;
   most = std::min(most, size_.most(now_ns) - head_bytes_);
+  if (!deferred_.empty() && !must_wait(*deferred_.front())) ready_.push(deferred_.pop());
   if (!waiting_.empty()) begin_waiting();
   while (!ready_.empty()) {
     Outgoing& message = *ready_.pop();
     message.queued = false;
+    if (must_wait(message)) {
+      message.queued = true;
+      deferred_.push_in_order(&message, is_earlier);
+      continue;
+    }
     if (message.hold_ns > now_ns) continue;  // advance() queues it again
     if (!message.lost.empty()) {
       Range& range = message.lost.back();
@@ -152,8 +169,9 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
   };
   const Outgoing& head = *first.message;
   const Outgoing& next = *ready_.front();
-  return next.sent == 0 && next.hold_ns <= now_ns && is_plain(next) && is_plain(head) &&
-         !first.is_repeated && first.bytes.to - first.bytes.from == head.payload.size() &&
+  return next.sent == 0 && next.hold_ns <= now_ns && !must_wait(next) && is_plain(next) &&
+         is_plain(head) && !first.is_repeated &&
+         first.bytes.to - first.bytes.from == head.payload.size() &&
          next.priority == head.priority && next.key == head.key &&
          (lanes_.empty() || !next.is_ordered || next.is_leader) &&
          std::uint64_t{used} + sizeof(Frame) + next.payload.size() <=
@@ -177,6 +195,10 @@ std::vector<std::uint32_t> Sender::followers_of(std::uint32_t packet) const {
 
 Sender::Piece Sender::send(Outgoing& message, Range bytes, std::uint64_t now_ns) {
   const Piece piece = enter({&message, bytes, now_ns});
+  if (message.needs_reservation()) {
+    message.is_reserved = true;
+    reserved_bytes_ += message.payload.size();
+  }
   if (message.sent == 0) message.first_packet = piece.packet;
   if (message.sent < Outgoing::kTracked) {
     message.packets[message.sent] = piece.packet;
@@ -202,9 +224,11 @@ Sender::Piece Sender::enter(const Sent& sent) {
     log_.push({});
     ++next_packet_;
   }
+  if (in_flight_bytes_ == 0) path_.capacity().note_idle();
   ++sent.message->in_flight;
   sent.message->last_packet = next_packet_;
   in_flight_bytes_ += sent.bytes.to - sent.bytes.from + kOverhead;
+  pacer_.note_sent(sent.bytes.to - sent.bytes.from + kOverhead);
   log_.push(sent);
   return {sent.message, next_packet_++, sent.bytes};
 }
@@ -230,6 +254,13 @@ void Sender::settle(Sent& sent) {
   in_flight_bytes_ -= sent.bytes.to - sent.bytes.from + kOverhead;
 }
 
+void Sender::settle_all(const Outgoing& message) {
+  const std::size_t age =
+      std::min<std::size_t>(next_packet_ - 1 - message.last_packet, log_.size());
+  for (std::size_t i = log_.size() - age; message.in_flight != 0 && i-- > 0;)
+    if (log_[i].message == &message) settle(log_[i]);
+}
+
 void Sender::lose(Sent& sent) {
   Outgoing& message = *sent.message;
   settle(sent);
@@ -250,7 +281,7 @@ void Sender::note_loss(std::uint32_t packet, const Sent& sent) {
   } else {
     may_undo_ = false;
   }
-  note_congestion(packet);
+  if (!path_.may_have_overflowed(sent.time_ns)) note_congestion(packet);
 }
 
 // Learns from losses that prove false, and restores the window if all of them do.
@@ -272,7 +303,7 @@ void Sender::clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t
 
 void Sender::note_congestion(std::uint32_t packet) {
   if (packets_between(recovery_, packet) < 0 && recovery_ != 0) return;
-  path_.lost();
+  path_.congested();
   recovery_ = next_packet_;
 }
 
@@ -288,6 +319,35 @@ Sender::Sent* Sender::find(std::uint32_t packet) noexcept {
   return sent.message == nullptr ? nullptr : &sent;
 }
 
+inline bool Sender::settle_acknowledged(std::size_t newest, std::uint64_t map,
+                                        std::uint64_t now_ns) {
+  const std::uint32_t before = in_flight_bytes_;
+  std::uint32_t packets = 0;
+  bool has_gaps = false;
+  for (std::size_t i = 0; i <= newest; ++i) {
+    Sent& sent = log_[i];
+    Outgoing* message = sent.message;
+    if (message == nullptr) continue;
+    const std::size_t age = newest - i;
+    if (age >= 64 || (map >> age & 1) == 0) {
+      has_gaps = true;
+      continue;
+    }
+    ++packets;
+    size_.arrived(datagram_bytes(sent), sent.time_ns);
+    settle(sent);
+    if (sent.is_sounding) continue;
+    message->heard_ns = progress_ns_ = now_ns;
+    message->holds = 0;
+    if (is_complete(*message)) complete_.push_back(message);
+  }
+  if (packets == 0) return has_gaps;
+  if (path_.is_filled_by(before)) filled_until_ = next_packet_;
+  path_.capacity().note_acknowledged(before - in_flight_bytes_, packets, now_ns);
+  path_.acknowledged(before - in_flight_bytes_, next_packet_ - filled_until_ < log_.size());
+  return has_gaps;
+}
+
 void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns,
                          Arrived& arrived) {
   if (map == 0) return;
@@ -295,29 +355,10 @@ void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t no
   if (!probed_.empty() && packets_between(next, next_packet_) >= 0) take_probed(next, map, now_ns);
   const std::uint32_t newest_age = next_packet_ - next;  // 0: the last packet that was sent
   if (newest_age < log_.size()) {
-    const bool was_full = in_flight_bytes_ + Path::kPiece >= path_.window();
     const std::size_t newest = log_.size() - 1 - newest_age;
-    if (log_[newest].message != nullptr) path_.measured(now_ns - log_[newest].time_ns);
-    bool has_gaps = false;
-    for (std::size_t i = 0; i <= newest; ++i) {
-      Sent& sent = log_[i];
-      Outgoing* message = sent.message;
-      if (message == nullptr) continue;
-      const std::size_t age = newest - i;
-      if (age >= 64 || (map >> age & 1) == 0) {
-        has_gaps = true;
-        continue;
-      }
-      path_.acknowledged(sent.bytes.to - sent.bytes.from + kOverhead, was_full);
-      size_.arrived(datagram_bytes(sent), sent.time_ns);
-      settle(sent);
-      if (sent.is_sounding) continue;
-      message->heard_ns = progress_ns_ = now_ns;
-      message->holds = 0;
-      if (is_complete(*message)) complete_.push_back(message);
-    }
+    if (log_[newest].message != nullptr) measure(log_[newest], now_ns);
     sounds_ = false;
-    if (has_gaps) {
+    if (settle_acknowledged(newest, map, now_ns)) {
       if (loss_ns_ == kNever || packets_between(highest_, next - 1) > 0) highest_ = next - 1;
       find_losses(now_ns);
     }
@@ -326,7 +367,7 @@ void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t no
   for (Outgoing* message : complete_) {
     arrived.push_back(remove(message));
     const bool is_part = (message->flags & frame_flag::kPart) != 0;
-    if (is_part && held_ns_ != kNever) go_on_after(*message);
+    if (is_part && !held_parts_.empty()) go_on_after(*message);
   }
   complete_.clear();
 }
@@ -341,7 +382,7 @@ void Sender::take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t no
     const auto& [sent, packet] = probed_[done];
     const std::uint32_t age = next - 1 - packet;
     if (age < 64 && (map >> age & 1) != 0) {
-      if (age == 0) path_.measured(now_ns - sent.time_ns);
+      if (age == 0) measure(sent, now_ns);
       confirm(sent, now_ns);
       continue;
     }
@@ -349,7 +390,7 @@ void Sender::take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t no
     first_lost_ns = std::min(first_lost_ns, sent.time_ns);
     is_persistent = sent.time_ns > first_lost_ns + kPersistent * path_.first_timeout_ns();
   }
-  if (is_persistent && path_.is_measured()) path_.collapsed();
+  if (is_persistent && path_.is_measured()) path_.congestion().collapse();
   probed_.erase(probed_.begin(), probed_.begin() + static_cast<std::ptrdiff_t>(done));
 }
 
@@ -388,7 +429,7 @@ void Sender::find_losses(std::uint64_t now_ns) {
   }
   forget_settled();
   if (!size_.narrow(now_ns)) return;
-  path_.start_again();
+  path_.congestion().restart();
   recovery_ = next_packet_;
 }
 
@@ -431,18 +472,23 @@ void Sender::hold_part(Outgoing& part, std::uint64_t now_ns) {
     return other->part < part.part && other->is_beside(part);
   });
   is_first ? hold_longer(part, now_ns) : hold(part, kLongNs, now_ns);
+  if (part.kind == FrameKind::kPiece) held_parts_[{part.sequence(), part.part}] = &part;
+}
+
+void Sender::end_hold(Outgoing& message) {
+  message.hold_ns = 0;
+  if (!message.lost.empty() || message.next < message.payload.size()) queue(message);
 }
 
 // Each part that has arrived lets two others go on, so few are sent in vain.
 void Sender::go_on_after(const Outgoing& part) {
-  for (int i = 0; i < 2; ++i) {
-    Outgoing* next = nullptr;
-    for (const auto& other : messages_)
-      if (other->hold_ns > 1 && other->is_beside(part) &&
-          (next == nullptr || other->part < next->part))
-        next = other.get();
-    if (next == nullptr) return;
-    next->hold_ns = held_ns_ = 1;  // see advance()
+  auto next = held_parts_.lower_bound({part.sequence(), 0});
+  for (int count = 0;
+       count < 2 && next != held_parts_.end() && next->first.first == part.sequence();
+       next = held_parts_.erase(next)) {
+    if (next->second->hold_ns == 0) continue;
+    end_hold(*next->second);
+    ++count;
   }
 }
 
@@ -454,19 +500,19 @@ Outgoing* Sender::find_message(std::uint32_t packet) const noexcept {
 }
 
 std::uint64_t Sender::next_ns() const noexcept {
-  if (log_.empty()) return held_ns_;
-  return std::min({held_ns_, loss_ns_, overdue_ns()});
+  if (log_.empty()) return std::min(held_ns_, pacer_.next_ns());
+  return std::min({held_ns_, pacer_.next_ns(), loss_ns_, overdue_ns()});
 }
 
 bool Sender::advance(std::uint64_t now_ns) {
+  pacer_.advance(now_ns);
   if (now_ns >= held_ns_) {
     held_ns_ = kNever;
     for (const auto& message : messages_) {
       if (message->hold_ns > now_ns) {
         held_ns_ = std::min(held_ns_, message->hold_ns);
       } else if (message->hold_ns != 0) {
-        message->hold_ns = 0;
-        if (!message->lost.empty() || message->next < message->payload.size()) queue(*message);
+        end_hold(*message);
       }
     }
   }
@@ -510,8 +556,10 @@ void Sender::repeat_all() {
 
 Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t proof_due_ns) {
   Arrived old;
+  reserved_bytes_ = 0;
   for (std::size_t i = messages_.size(); i-- > 0;) {
     Outgoing& message = *messages_[i];
+    message.is_reserved = false;
     if (message.sent == 0) continue;
     // Any frame can show the restart, so the refusals of recent packets may still be on their way.
     const bool is_recent =
@@ -522,8 +570,7 @@ Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t proof_due
       old.push_back(remove(&message));
       continue;
     }
-    for (std::size_t k = 0; message.in_flight != 0 && k < log_.size(); ++k)
-      if (log_[k].message == &message) settle(log_[k]);
+    settle_all(message);
     forget_probed(message);
     message.lost.clear();
     message.proof_due_ns = proof_due_ns;

@@ -81,6 +81,11 @@ struct Outgoing : InBlock {
     return !begun || next < payload.size() || denied == sent;
   }
 
+  // Large messages take turns, and each occupies its full size at the receiver from the start.
+  bool needs_reservation() const noexcept {
+    return payload.size() > (16U << 10) && !is_reserved && is_numbered() && !is_ordered;
+  }
+
   // Returns whether only other messages hold this one up: nothing of it is in flight or paused.
   bool is_waiting_for_turn() const noexcept { return in_flight == 0 && hold_ns == 0; }
   // Returns when a fragment was last acknowledged, or 0 if none was.
@@ -118,6 +123,7 @@ struct Outgoing : InBlock {
   bool begun = false;
   bool queued = false;  // for a turn, or behind the leader of its lane
   bool is_leader = false;
+  bool is_reserved = false;  // It counts in Sender::reserved_bytes_.
 };
 
 class Sender {
@@ -149,6 +155,14 @@ class Sender {
 
   // The next piece of at most `most` bytes, or nullopt if there is none or the window is full.
   std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns);
+  // Returns whether the pacer delays the next datagram. If so, next_ns() includes the wait's end.
+  bool waits_for_pacer(std::uint64_t now_ns) noexcept {
+    if (!path_.is_scaled() || probes_ != 0 || (ready_.empty() && waiting_.empty()) ||
+        pacer_.admits(path_.pacing_rate(), now_ns))
+      return false;
+    filled_until_ = next_packet_;
+    return true;
+  }
   // Whether next() would give a whole message that fits behind `first`, whose datagram has `used`
   // of `most` bytes. Only messages that are sent for the first time share one.
   bool has_follower(const Piece& first, std::uint32_t used, std::uint32_t most,
@@ -250,6 +264,20 @@ class Sender {
   std::uint64_t overdue_ns() const noexcept {
     return std::max(log_.front().time_ns, timed_out_ns_) + path_.timeout_ns();
   }
+  // Returns whether the receiver has no room for the message until earlier ones have ended.
+  bool must_wait(const Outgoing& message) const noexcept {
+    if (path_.has_allowance())
+      return reserved_bytes_ != 0 && message.needs_reservation() &&
+             reserved_bytes_ + message.payload.size() > path_.allowance();
+    // After a restart, the receiver may be of an earlier release, which would mistake the older
+    // open transfers for finished ones.
+    return message.is_numbered() &&
+           message.transfer - numbers_.oldest() >= TransferWindow::kTransfers;
+  }
+  void measure(const Sent& acknowledged, std::uint64_t now_ns) noexcept {
+    path_.measured(now_ns - acknowledged.time_ns);
+    path_.capacity().note_round_trip(now_ns - acknowledged.time_ns, now_ns);
+  }
   void queue(Outgoing& message);
   void begin_waiting();
   bool pass_lane(Outgoing& message, bool is_last_piece);
@@ -258,11 +286,14 @@ class Sender {
   Piece send(Outgoing& message, Range bytes, std::uint64_t now_ns);
   Piece enter(const Sent& sent);
   void settle(Sent& sent);  // it is no longer in flight
+  void settle_all(const Outgoing& message);
   void lose(Sent& sent);
   std::uint32_t datagram_bytes(const Sent& sent) const noexcept {
     return std::max(sent.bytes.to - sent.bytes.from, sent.shared_bytes) + head_bytes_ +
            (sent.message != nullptr ? sent.message->options_at(sent.bytes.from) : 0);
   }
+  // Settles the acknowledged packets up to this index of the log. Returns whether any is missing.
+  bool settle_acknowledged(std::size_t newest, std::uint64_t map, std::uint64_t now_ns);
   void take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
   void confirm(const Sent& probed, std::uint64_t now_ns);
   void find_losses(std::uint64_t now_ns);
@@ -275,28 +306,34 @@ class Sender {
   void forget_settled();
   Sent* find(std::uint32_t packet) noexcept;
   Outgoing* find_message(std::uint32_t packet) const noexcept;
+  void end_hold(Outgoing& message);
   void go_on_after(const Outgoing& part);
   bool is_complete(const Outgoing& m) const noexcept {
     return m.begun && m.in_flight == m.soundings && m.lost.empty() && m.next == m.payload.size();
   }
 
   std::vector<std::unique_ptr<Outgoing>> messages_;
-  Fifo<Outgoing*> ready_;    // messages with something to send, in turns
-  Fifo<Outgoing*> waiting_;  // messages without a number yet
+  Fifo<Outgoing*> ready_;     // messages with something to send, in turns
+  Fifo<Outgoing*> waiting_;   // messages without a number yet
+  Fifo<Outgoing*> deferred_;  // messages that wait because of must_wait(), in order
   std::map<Outgoing::Sequence, SequenceQueue> lanes_;
+  // The replies and chunks for which the receiver had no room, by sequence and number.
+  std::map<std::pair<Outgoing::Sequence, std::uint32_t>, Outgoing*> held_parts_;
   TransferNumbers numbers_;
   Fifo<Sent> log_;             // by packet number; the first one is in flight
   std::uint32_t next_packet_;  // number of the packet behind the log
   std::uint32_t head_bytes_;
   std::vector<Probed> probed_;  // oldest first
   std::vector<Suspect> suspects_;
-  bool may_undo_ = false;  // all losses since Path::remember() may be false
+  bool may_undo_ = false;             // all losses since Path::remember() may be false
+  std::uint64_t reserved_bytes_ = 0;  // the size of the large messages that have begun to travel
   std::uint64_t progress_ns_ = 0;
   Sent to_sound_;                   // the long probe that sound() follows
   bool sounds_ = false;             // after the next long probe
   std::uint32_t highest_ = 0;       // packet that was acknowledged
   std::uint64_t loss_ns_ = kNever;  // when a packet before that one counts as lost
   std::uint32_t in_flight_bytes_ = 0;
+  std::uint32_t filled_until_ = next_packet_;  // The packets before it have filled the window.
   std::uint32_t turn_bytes_ = 0;
   std::uint32_t recovery_ = 0;       // losses below this packet have been answered already
   std::uint32_t probes_ = 0;         // packets that may be sent beyond the window
@@ -304,6 +341,7 @@ class Sender {
   std::uint64_t timed_out_ns_ = 0;   // the last timeout
   std::vector<Outgoing*> complete_;  // only during acknowledge()
   Path path_;
+  Pacer pacer_;
   PathSize size_;
 };
 
