@@ -40,10 +40,4 @@ void record_orphaned_attempt(const Header& job, Terms& terms, std::int64_t now_m
   terms = std::move(record_attempt(body, now_ms, &failure));
 }
 
-bool keeps_due_time(const Header& job, const Terms& terms) {
-  return job.state == State::kFailed &&
-         (job.attempts == 0 ||
-          (!terms.history().empty() && terms.history().rbegin()->has_retry_delay_ms()));
-}
-
 }  // namespace sluice::jobs

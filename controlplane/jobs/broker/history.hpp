@@ -18,10 +18,6 @@ void record_error(AttemptRecord& attempt, const agentlib::Failure& failure);
 // store. `failure` is null after a success.
 Terms& record_attempt(Body& body, std::int64_t now_ms, const agentlib::Failure* failure);
 
-// Returns whether the due time of a failed job was chosen by its submitter or its handler. A retry
-// keeps such a time, but skips the daemon's own backoff.
-bool keeps_due_time(const Header& job, const Terms& terms);
-
 // Records the attempt of a stored job that was running when its daemon ended. The worker and the
 // start are unknown, because storing them would cost another write for each attempt.
 void record_orphaned_attempt(const Header& job, Terms& terms, std::int64_t now_ms);

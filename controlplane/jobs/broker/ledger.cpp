@@ -88,4 +88,12 @@ void Ledger::store_pauses(std::uint16_t tenant, const StoredPauses& pauses,
   database_queue_.write(std::move(change), std::move(on_commit));
 }
 
+bool Ledger::keeps_due_time(const JobRow& row, const Terms& terms) {
+  if (row.header.state != State::kFailed) return false;
+  if (!terms.history().empty() && terms.history().rbegin()->has_retry_delay_ms()) return true;
+  // Before the first attempt, only a restore gives this reason, also in release 0.5.0.
+  return row.header.attempts == 0 &&
+         error_of(row).value_or(StoredError()).reason() == SLUICE_RESTARTED;
+}
+
 }  // namespace sluice::jobs

@@ -74,6 +74,10 @@ class Ledger {
   std::optional<std::string> data_of(const JobRow& row) {
     return vault_.decrypt(row.header.id, row.lane, row.parts.kind, row.parts.data);
   }
+  // Returns whether a retry of this job waits for its due time. That is so for the submitter's
+  // delay if a restore has failed the job, and for the delay that a failed job's handler has
+  // chosen.
+  bool keeps_due_time(const JobRow& row, const Terms& terms);
 
   DatabaseQueue& database_queue() noexcept { return database_queue_; }
   const StorageUsage& usage() const noexcept { return usage_; }

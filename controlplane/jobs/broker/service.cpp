@@ -4,7 +4,6 @@
 #include <fmt/ranges.h>
 #include <algorithm>
 #include "config/jobs.hpp"
-#include "controlplane/jobs/broker/history.hpp"
 #include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
 
@@ -375,7 +374,7 @@ void JobService::retry(Exchange& exchange, JobRow* row) {
   next.attempts = 0;
   next.losses = 0;
   next.due_ms =
-      std::max(ledger_.clock().now_ms(), keeps_due_time(row->header, *terms) ? next.due_ms : 0);
+      std::max(ledger_.clock().now_ms(), ledger_.keeps_due_time(*row, *terms) ? next.due_ms : 0);
   next.delete_ms = 0;
   terms->set_ends_ms(next.due_ms + terms->lifetime_ms());
   if (!is_operator(exchange.lane))

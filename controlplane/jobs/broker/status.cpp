@@ -34,7 +34,7 @@ StatusLine StatusWriter::brief(const JobRow& row, ConsoleView view) const {
 
 StatusLine StatusWriter::detailed(const JobRow& row, const Terms& terms, ConsoleView view) const {
   StatusLine line = brief(row, view);
-  if (keeps_due_time(row.header, terms)) add_time(line, "due", row.header.due_ms);
+  if (ledger_.keeps_due_time(row, terms)) add_time(line, "due", row.header.due_ms);
   if (!terms.key().empty()) {
     line.add_key(terms.key()).add("size", terms.payload_bytes());
   } else if (row.header.state != State::kDone) {

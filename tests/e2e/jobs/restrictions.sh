@@ -201,8 +201,7 @@ like "revoking a pass fails its job" "$(outcome web "$leaked")" '^failed: .*revo
 is "but not those of the service's other passes" "$(state_of web "$waiting")" waiting
 ask job retry "$leaked" --tenant 1 >"$work/out"
 like "the operator's retry keeps the revoked pass" "$(outcome web "$leaked")" '^failed: .*revoked'
-like "the owner's retry keeps the delay" "$(operation web "op=retry&id=$leaked")" state=waiting
-for op in cancel retry; do operation web "op=$op&id=$leaked" >"$work/out"; done
+operation web "op=retry&id=$leaked" >"$work/out"
 like "the owner's retry uses its own" "$(outcome web "$leaked")" " $(pass_id web) "
 doomed=$(submit batch @nobody)
 ask revoke --tenant 1 e2e/test/batch >"$work/out"

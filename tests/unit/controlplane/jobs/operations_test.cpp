@@ -102,6 +102,17 @@ TEST_F(Jobs, ARetryKeepsAChosenDueTimeButNotTheBackoff) {
   EXPECT_NE(token_of(delayed), 0U);
 }
 
+TEST_F(Jobs, ARetrySkipsTheDelayUnlessARestoreHasFailedTheJob) {
+  const std::string id = submit("&delay=1000");
+  daemon_->scheduler().deny(daemon_->scheduler().passes().begin()->first, "revoked");
+  run(500);
+  EXPECT_EQ(field(id) + field(id, "due"), "failed");
+  agent::PassClaims renewed = pass_of();
+  ++renewed.id;
+  ask("retry", id, renewed);
+  EXPECT_NE(token_of(id), 0U);
+}
+
 TEST_F(Jobs, ARetriedJobIsNoLongerSuspectedOfCrashingWorkers) {
   const std::string id = submit("&attempts=2");
   refuse(id, SLUICE_LOST_CONTACT);
