@@ -84,7 +84,7 @@ std::unique_ptr<Handler> write_job_result(Exchange& exchange, const Id& from,
   const bool has_events = request.accepts(job_result::kEvents);
   // A client that also accepts JSON gets a stream only if the handler has streamed.
   const bool is_whole = request.accepts(job_result::kJson) && !chunks.contains(',');
-  if (type == job_result::kJson || is_whole ||
+  if (request.parameter("chunks") != "1" || type == job_result::kJson || is_whole ||
       !(has_events || request.accepts("application/x-ndjson"))) {
     exchange.respond(200, type, bytes, headers);
     return nullptr;

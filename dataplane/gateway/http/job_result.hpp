@@ -1,5 +1,6 @@
-// Writes the stored result of a job in the format that the Accept header asks for. For NDJSON and
-// events, it replays the chunks as fast as the client reads them. Use it from one thread only.
+// Writes the stored result of a job unchanged. With the parameter chunks=1, the Accept header can
+// select NDJSON or events, which are written as fast as the client reads them. Use it from one
+// thread only.
 #pragma once
 
 #include <memory>

@@ -135,7 +135,7 @@ async def streamed(web, url, token):
     job = await web.submit("@streamed", "")
     assert (await job.result()).text == "".join(chunks)
     gateway = http.client.HTTPConnection(url, timeout=60)
-    gateway.request("GET", f"/jobs/{job.id}/result",
+    gateway.request("GET", f"/jobs/{job.id}/result?chunks=1",
                     headers={"Authorization": f"Bearer {token}", "Accept": "application/x-ndjson"})
     assert [json.loads(line) for line in gateway.getresponse()] == chunks
 

@@ -84,9 +84,19 @@ TEST_F(JobRoutes, AResultIsTheReplyItsFailureOrTheStatus) {
   EXPECT_EQ(forged.status, 403U);
 }
 
+TEST_F(JobRoutes, AcceptAloneLeavesAResultUnchanged) {
+  for (const char* accept :
+       {"application/x-ndjson", "text/event-stream", "application/json, text/event-stream"}) {
+    const auto& client = send({"GET", kPath + "/result", "", {{"accept", accept}}});
+    answer("state=done&chunks=3,3\n[1][2]");
+    EXPECT_EQ(client.body, "[1][2]");
+    EXPECT_EQ(client.type, "application/octet-stream");
+  }
+}
+
 TEST_F(JobRoutes, AResultHasTheFormatsOfAStreamedReply) {
   const auto result = [&](const char* accept, const std::string& rest) -> const scripted::Client& {
-    const auto& client = send({"GET", kPath + "/result", "", {{"accept", accept}}});
+    const auto& client = send({"GET", kPath + "/result", "chunks=1", {{"accept", accept}}});
     answer("state=done" + rest);
     EXPECT_EQ(client.ends, 1);
     return client;
