@@ -82,7 +82,7 @@ class Ledger {
   DatabaseQueue& database_queue() noexcept { return database_queue_; }
   const StorageUsage& usage() const noexcept { return usage_; }
   const JobClock& clock() const noexcept { return clock_; }
-  const Vault& vault() const noexcept { return vault_; }
+  Vault& vault() noexcept { return vault_; }
 
  private:
   template <class Message>

@@ -2,13 +2,35 @@
 
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include "controlplane/jobs/store/tables.hpp"
+#include "sluice/agent/pass.hpp"
+#include "sluice/base/bytes.hpp"
 
 namespace sluice::jobs {
 
 bool Listing::is_failing(std::uint16_t tenant) const {
   const auto failed = failed_ms_.find(tenant);
   return failed != failed_ms_.end() && ledger_.clock().now_ms() < failed->second + 30'000;
+}
+
+std::string Listing::cursor_text(const LaneKey& lane, const Cursor& cursor) {
+  if (lane.service.empty()) return std::to_string(cursor.after);
+  return agent::detail::to_base64url(
+      ledger_.vault().encrypt(Id(), {lane.tenant, lane.service, {}}, Kind::kCursor,
+                              {reinterpret_cast<const char*>(&cursor), sizeof cursor}));
+}
+
+std::optional<Listing::Cursor> Listing::read_cursor(const LaneKey& lane, std::string_view text) {
+  std::int64_t seq = 0;
+  const char* end = text.data() + text.size();
+  if (const auto read = std::from_chars(text.data(), end, seq);
+      read.ec == std::errc{} && read.ptr == end && seq >= 0)
+    return lane.service.empty() ? Cursor{.after = seq} : Cursor{.old_jobs_after = seq};
+  const auto bytes = ledger_.vault().decrypt(Id(), {lane.tenant, lane.service, {}}, Kind::kCursor,
+                                             agent::detail::from_base64url(text).value_or(""));
+  if (!bytes || bytes->size() != sizeof(Cursor)) return std::nullopt;
+  return load<Cursor>(bytes->data());
 }
 
 bool Listing::start(Request request) {
@@ -35,6 +57,7 @@ void Listing::take_page(const Request& request, const Page& page) {
   for (const JobRow& row : page.rows) {
     if (!request.is_visible(row.lane)) continue;
     const Terms terms = ledger_.terms_of(row).value_or(Terms());
+    if (terms.key().empty() && row.header.seq <= request.old_jobs_after) continue;
     const Entry& entry = reading.entries.emplace_back(
         Entry{status_.detailed(row, terms, request.view), terms.claims()});
     if (!request.checks_passes || entry.claims.empty()) continue;
@@ -45,7 +68,9 @@ void Listing::take_page(const Request& request, const Page& page) {
       break;
     }
   }
-  if (next != 0) reading.request.head.add("next", std::to_string(next));
+  if (next != 0)
+    reading.request.head.add("next",
+                             cursor_text(request.scan.lane, {next, request.old_jobs_after}));
   if (reading.passes.empty()) return send(reading);
   readings_.push_back(std::move(reading));
 }

@@ -9,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 #include "controlplane/jobs/broker/status.hpp"
@@ -20,8 +21,16 @@ enum class PassState : std::uint8_t { kValid, kExpired, kRevoked };
 
 class Listing {
  public:
+  // Sequence numbers count the jobs of all tenants, so only the operator gets them in plaintext.
+  struct Cursor {
+    std::int64_t after = 0;
+    // A service's plaintext cursor is from release 0.5.0, and skips only jobs that were stored
+    // then. Otherwise, the service could search for the sequence number of a new job.
+    std::int64_t old_jobs_after = 0;
+  };
   struct Request {
-    Scan scan;
+    Scan scan;  // The operator's scan names no service.
+    std::int64_t old_jobs_after = 0;
     bool checks_passes = false;
     ConsoleView view;
     LineWriter head;  // The reply's first line starts with these fields.
@@ -35,6 +44,8 @@ class Listing {
   // Returns true for 30 s after the database has failed to read a page for the tenant. No page
   // should be started then, because each failure interrupts all tenants.
   bool is_failing(std::uint16_t tenant) const;
+  // Returns nullopt unless the text is a number, or the `next` of a page for this lane's service.
+  std::optional<Cursor> read_cursor(const LaneKey& lane, std::string_view text);
   // Returns false if the tenant already has too many pages in progress.
   bool start(Request request);
   // Returns the tenants and claims about which the control plane must be asked.
@@ -55,6 +66,7 @@ class Listing {
     std::map<std::string, std::optional<PassState>> passes = {};  // The key is the claims.
   };
 
+  std::string cursor_text(const LaneKey& lane, const Cursor& cursor);
   void take_page(const Request& request, const Page& page);
   void send(Reading& reading);
 

@@ -106,7 +106,7 @@ void read_fields(FieldReader& fields, JobRequest& request) {
     if (fields.has("to")) request.to = read_destination(fields);
     if (fields.has("state"))
       request.state = static_cast<State>(fields.choice("state", kStateNames));
-    request.after = fields.number<std::int64_t>("after", 0, INT64_MAX, 0);
+    request.after = fields.has("after") ? fields.text("after") : "0";
     request.limit =
         fields.number<std::int64_t>("limit", 1, JobRequest::kMaxListed, JobRequest::kMaxListed);
     request.checks_passes = fields.number("check_passes", 0, 1, 0) == 1;

@@ -47,7 +47,7 @@ struct JobRequest {
   Terms terms;      // The parser sets only the submitter's options, such as attempts and priority.
   std::int64_t delay_ms = 0;   // kSubmit and kRetryDelay delay an attempt by this time.
   std::int64_t wait_ms = 0;    // kResult waits this long for the job to end.
-  std::int64_t after = 0;      // kList continues after this sequence number.
+  std::string after;           // kList continues at this cursor.
   std::optional<State> state;  // kList returns only the jobs in this state.
   std::int64_t limit = 0;      // kList returns at most this many jobs.
   bool checks_passes = false;  // kList says which jobs came from a revoked pass.

@@ -420,7 +420,13 @@ void JobService::list(const Exchange& exchange) {
   const JobRequest& request = exchange.request;
   const bool sees_all = is_operator(exchange.lane);
   const auto caller = sees_all ? nullptr : exchange.message->caller;
-  Listing::Request page{.scan = {request.after, request.limit, exchange.lane, request.state},
+  LaneKey lane = exchange.lane;
+  if (sees_all) lane.service.clear();
+  const auto cursor = listing_.read_cursor(lane, request.after);
+  if (!cursor)
+    return reject(exchange, Code::kInvalid, "'after' must be the 'next' of an earlier page");
+  Listing::Request page{.scan = {cursor->after, request.limit, lane, request.state},
+                        .old_jobs_after = cursor->old_jobs_after,
                         .checks_passes = request.checks_passes,
                         .view = exchange.view,
                         .head = sees_all ? pauses_line(exchange.lane.tenant) : LineWriter(),
@@ -430,7 +436,6 @@ void JobService::list(const Exchange& exchange) {
                             },
                         .on_reply = [this, number = exchange.number](
                                         const std::string& lines) { reply(number, lines); }};
-  if (sees_all) page.scan.lane.service.clear();
   if (!listing_.start(std::move(page)))
     reject(exchange, Code::kResend, "too many lists of jobs are being read");
 }

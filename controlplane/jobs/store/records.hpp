@@ -15,7 +15,7 @@ namespace sluice::jobs {
 
 // The numbers of both enumerations are stored.
 enum class State : std::uint8_t { kWaiting, kRunning, kDone, kFailed, kCancelled };
-enum class Kind : std::uint8_t { kPayload, kCheckpoint, kResult, kTerms, kError, kPauses };
+enum class Kind : std::uint8_t { kPayload, kCheckpoint, kResult, kTerms, kError, kPauses, kCursor };
 
 // Identifies the submitting service and the destination of a job.
 struct LaneKey {

@@ -238,6 +238,20 @@ TEST_F(Jobs, TheKeyOfAJobThatWillNotRunCausesAWarning) {
   EXPECT_TRUE(daemon_->ask(request).fields["warning"].contains("cancelled job"));
 }
 
+TEST_F(Jobs, AServicesCursorHidesTheSequenceNumbers) {
+  const std::string first = submit();
+  const std::string second = submit();
+  const std::string next = daemon_->ask("op=list&limit=1").fields["next"];
+  EXPECT_NE(daemon_->ask("op=list&limit=1").fields["next"], next);
+  restart();
+  EXPECT_EQ(lines_of(daemon_->ask("op=list&after=" + next).bytes).at(0)["id"], second);
+  EXPECT_EQ(lines_of(daemon_->ask("op=list&after=1").bytes).at(0)["id"], first);
+  EXPECT_EQ(daemon_->ask("op=list&after=" + next, pass_of("acme/prod/shop")).code, 400);
+  for (const std::string& wrong : std::vector<std::string>{"", "-1", "1x", next.substr(4)})
+    EXPECT_EQ(daemon_->ask("op=list&after=" + wrong).code, 400);
+  EXPECT_EQ(daemon_->ask("op=list&limit=1", as_operator()).fields["next"], "1");
+}
+
 TEST_F(Jobs, AListAsksAboutThePassesOfJobsThatEndedEarlier) {
   agent::PassClaims pass = pass_of();
   for (pass.id = 1; pass.id <= 33; ++pass.id)

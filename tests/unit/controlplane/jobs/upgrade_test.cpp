@@ -50,6 +50,19 @@ TEST_F(JobsOfEarlierRelease, ContinueInTheirDatabase) {
   finish_all();
 }
 
+TEST_F(JobsOfEarlierRelease, AreListedFromACursorOfThatRelease) {
+  load_dump(false);
+  const std::string added = submit();
+  std::string listed;
+  for (std::string next = "3"; !next.empty();) {
+    Answer page = daemon_->ask("op=list&limit=1&after=" + next);
+    std::string_view lines = page.bytes;
+    listed += take_line(lines).value_or(Fields())["id"];
+    next = page.fields["next"];
+  }
+  EXPECT_EQ(listed, ids_[3] + added);
+}
+
 TEST_F(JobsOfEarlierRelease, CanBeRetriedAfterARestore) {
   load_dump(true);
   EXPECT_EQ(field(ids_[2]), "failed");
