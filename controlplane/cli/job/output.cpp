@@ -62,14 +62,17 @@ std::string status_text(const job_client::JobStatus& job, const Paint& paint) {
 
 std::string table_text(std::span<const job_client::JobStatus> all, const Paint& paint) {
   constexpr std::size_t kErrorBytes = 60;
-  Table table({"ID", "STATE", "TO", "SUBMITTER", ">ATTEMPTS", "DUE", "LAST ERROR"});
+  constexpr std::size_t kKeyBytes = 40;
+  Table table(
+      {"ID", "STATE", "TO", "SUBMITTER", ">ATTEMPTS", "DUE", "LAST ERROR", "KEY", "BECAUSE"});
   for (const auto& job : all) {
     table.row({printable(job.id), painted_state(job.state, paint), printable(job.to),
                printable(job.service), std::to_string(job.attempt), time_or_nothing(job.due_ms),
-               job.error ? agentlib::shortened(failure_text(*job.error), kErrorBytes) : ""});
+               job.error ? agentlib::shortened(failure_text(*job.error), kErrorBytes) : "",
+               agentlib::shortened(printable(job.key), kKeyBytes), printable(job.obstacle)});
   }
-  table.drop_if_empty("DUE");
-  table.drop_if_empty("LAST ERROR");
+  for (const char* heading : {"DUE", "LAST ERROR", "KEY", "BECAUSE"})
+    table.drop_if_empty(heading);
   return table.text(paint);
 }
 

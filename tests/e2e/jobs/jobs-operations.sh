@@ -15,6 +15,7 @@ id=$(job submit @work --data 'echo confidential' --key order-7)
 kill9 j
 start_jobs j
 is "the job says why it waits" "$(shown '"\(.key) \(.bytes) \(.obstacle)"')" 'order-7 17 its destination is paused'
+like "so does the list" "$(job list)" 'DUE +KEY +BECAUSE.* order-7 +its destination is paused'
 is "the list names the pause" "$(get '.paused[0]' job list --tenant 1)" @work
 is "the submitter reads the payload" "$(job payload "$id")" 'echo confidential'
 check "the worker's service cannot" refused 'has no job' "$sluice" job payload "$id" --file "$work/worker.agent"
