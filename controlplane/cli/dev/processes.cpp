@@ -159,16 +159,16 @@ Variables Processes::take_notifications(std::string_view name) {
 Error Processes::failure_of(const Child& child, const std::string& what) const {
   constexpr std::size_t kLines = 5;
   constexpr std::uintmax_t kLittleBytes = 1 << 20;
+  const std::string name = child.daemon.name == "jobs" ? "jobs daemon" : child.daemon.name;
   std::error_code error;
   if (std::filesystem::space(folder_.path(), error).available < kLittleBytes) {
     return {ErrorCode::kExhausted, fmt::format("the {} {}, and the disk of {} is full; free some "
                                                "space, or specify another directory with --dir",
-                                               child.daemon.name, what, folder_.path())};
+                                               name, what, folder_.path())};
   }
   const std::string log = config::Machine().read(log_of(child.daemon.name));
-  return {ErrorCode::kUnavailable,
-          fmt::format("the {} {}; its log ends with:\n{}", child.daemon.name, what,
-                      setup::last_lines(log, kLines))};
+  return {ErrorCode::kUnavailable, fmt::format("the {} {}; its log ends with:\n{}", name, what,
+                                               setup::last_lines(log, kLines))};
 }
 
 Status Processes::wait_until_all_ready() {

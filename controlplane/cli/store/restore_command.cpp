@@ -68,6 +68,12 @@ void add_warnings(Restored& done) {
   }
 }
 
+std::string start_command(const Restored& done) {
+  if (!done.config.router.kernel)
+    return "sluice dev --dir " + std::filesystem::path(done.file).parent_path().string();
+  return done.file == config::kDefaultPath ? "sluice setup" : "sluice setup --config " + done.file;
+}
+
 void print_text(Context& c, const BackupList& list, const Restored& done) {
   const bool is_dry = c.args.has("dry-run");
   std::string text =
@@ -87,10 +93,10 @@ void print_text(Context& c, const BackupList& list, const Restored& done) {
     text += printable(note) + "\n";
   for (const std::string& warning : done.warnings)
     text += fmt::format("{}: {}\n", c.paint.warn("warning"), printable(warning));
-  const auto option = done.file == config::kDefaultPath ? "" : " --config " + printable(done.file);
   const std::string_view but = done.warnings.empty() ? "" : ", but see the warnings";
-  c.print(text + (is_dry ? fmt::format("The backup is intact{}. Nothing was changed.\n", but)
-                         : fmt::format("Start the router with: sluice setup{}\n", option)));
+  c.print(text +
+          (is_dry ? fmt::format("The backup is intact{}. Nothing was changed.\n", but)
+                  : fmt::format("Start the router with: {}\n", printable(start_command(done)))));
 }
 
 void print_json(Context& c, const BackupList& list, const Restored& done) {

@@ -251,6 +251,13 @@ class Restorer {
     return {};
   }
 
+  Status still_running(std::string_view daemon, const std::string& units) const {
+    const bool is_dev = !present_.value_or(done_.config).router.kernel;
+    return fail(ErrorCode::kUnavailable,
+                fmt::format("{} is running on this machine; first {}", daemon,
+                            is_dev ? "stop 'sluice dev'" : "run: systemctl stop " + units));
+  }
+
   // The locks also keep a control plane from starting until this command has ended.
   Status keep_daemons_out() {
     std::set<std::string> paths{done_.config.router.state_dir + "/controlplane.lock",
@@ -259,9 +266,7 @@ class Restorer {
     for (const std::string& path : paths) {
       UniqueFd lock(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
       if (lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
-        return fail(ErrorCode::kUnavailable,
-                    "a control plane is running on this machine; first run: systemctl stop "
-                    "sluice-controlplane sluice-dataplane");
+        return still_running("a control plane", "sluice-controlplane sluice-dataplane");
       }
       if (!path.ends_with(store::kLockName)) locks_.push_back(std::move(lock));
     }
@@ -270,8 +275,7 @@ class Restorer {
     const UniqueFd& lock =
         locks_.emplace_back(::open(path.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC));
     if (lock && ::flock(lock.get(), LOCK_EX | LOCK_NB) != 0) {
-      return fail(ErrorCode::kUnavailable,
-                  "sluice-jobs is running on this machine; first run: systemctl stop sluice-jobs");
+      return still_running("sluice-jobs", "sluice-jobs");
     }
     return {};
   }

@@ -100,13 +100,17 @@ stop dev
 check "a backup without jobs is restored" s restore plain.backup --replace
 check "and leaves the jobs alone" test -e "$folder/dev.jobs/jobs.db"
 check "one with jobs explains their state" exits 0 'marked as failed' restore jobs.backup --replace
+check "and how to start this router" grep -x "Start the router with: sluice dev --dir $folder" "$work/said"
 run_dev
+check "a restore says how to stop it" exits 1 "first stop 'sluice dev'" restore jobs.backup --replace
 is "finished jobs are back, and open ones have failed" "$(state "$first" "$later" "$open")" 'done failed failed'
 start late "${as_user[@]}" sluice answer late --file "$folder/dev.agent"
 is "the operator retries one" "$(s job retry --state failed --to @late --tenant dev)" 'retried 1 job'
 is "which runs" "$(result "$open")" survived
 stop late
 stop dev
+check "a killed daemon is named" exits 1 'the jobs daemon was killed by signal 9' \
+  dev --dir "$folder" -- sh -c 'kill -9 $(pgrep -P $PPID sluice-jobs); exec sleep 60'
 is "a temporary router runs jobs too" \
   "$(s dev -- sh -c 'sluice job result "$(sluice job submit @dev/echo --data once)"' 2>&1)" once
 finish
