@@ -80,8 +80,7 @@ std::optional<Broker::Task> Broker::advance() {
 std::int64_t Broker::next_task_ms() const noexcept {
   if (has_task_) return kNeverMs;
   if (!leadership_ || error_) return task_ms_ + 500;
-  const DatabaseQueue& database_queue = leadership_->ledger.database_queue();
-  return database_queue.commit_ms() + (database_queue.has_marks() ? 20 : 2000);
+  return leadership_->ledger.database_queue().commit_due_ms();
 }
 
 std::int64_t Broker::wait_ms() const {

@@ -107,8 +107,10 @@ std::optional<DatabaseQueue::Batch> DatabaseQueue::begin_batch(bool needs_commit
     if (work_ == kDeletions && deletions_.is_ready(now_ms())) return begin_commit(deletions_);
     if (work_ == kChanges && (needs_commit || changes_.is_ready(now_ms()))) {
       commit_ms_ = now_ms();
-      for (const auto& [id, header] : std::exchange(marks_, {}))
-        add({.change = {RowChange::kUpdate, {.header = header}}, .is_mark = true});
+      if (needs_commit) {
+        for (const auto& [id, header] : std::exchange(marks_, {}))
+          add({.change = {RowChange::kUpdate, {.header = header}}, .is_mark = true});
+      }
       return begin_commit(changes_);
     }
   }

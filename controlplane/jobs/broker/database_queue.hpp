@@ -52,8 +52,11 @@ class DatabaseQueue {
   // `before` is the header that an update replaces.
   void write(RowChange change, OnCommit on_commit = {}, const std::optional<Header>& before = {});
   // Queues a "mark", which records that a job is running. Nothing waits for its commit, and the
-  // job's next change replaces it.
-  void mark(const Header& header) { marks_[header.id] = header; }
+  // job's next change replaces it. Marks wait until commit_due_ms(), so most short jobs need none.
+  void mark(const Header& header) {
+    if (marks_.empty()) marks_due_ms_ = commit_ms_ + 20;
+    marks_[header.id] = header;
+  }
   // Calls one of the two callbacks. It may call `on_blocked` before it returns.
   void find(const RowLookup& lookup, OnRow on_row, OnBlocked on_blocked);
   void query(Query query) { queries_.push(std::move(query)); }
@@ -87,14 +90,16 @@ class DatabaseQueue {
   bool stores_nothing() const noexcept { return blocked_.stores_nothing(); }
 
   // Returns the next batch, if one is ready. With `needs_commit`, a commit gets its turn even
-  // without changes.
+  // without changes, and includes the marks.
   std::optional<Batch> begin_batch(bool needs_commit, bool may_read);
   // Reports that the batch has succeeded, and runs its callbacks.
   void end_batch(std::int64_t took_ms);
   // Reports that the batch has certainly had no effect, and that the database works again.
   void fail_batch(std::int64_t took_ms, const Error& error);
-  // Returns when the latest commit began, on the monotonic clock. Deletions do not count.
-  std::int64_t commit_ms() const noexcept { return commit_ms_; }
+  // Returns when the marks or the daemon's next beat need a commit, on the monotonic clock.
+  std::int64_t commit_due_ms() const noexcept {
+    return has_marks() ? marks_due_ms_ : commit_ms_ + 2000;
+  }
 
  private:
   // The kinds of work take turns in this order.
@@ -162,8 +167,9 @@ class DatabaseQueue {
   BatchQueue<Subject> changes_;
   BatchQueue<Query> queries_;
   BatchQueue<Subject> deletions_{true};
-  Work work_ = kDeletions;  // The latest batch was of this kind.
-  std::int64_t commit_ms_ = 0;
+  Work work_ = kDeletions;      // The latest batch was of this kind.
+  std::int64_t commit_ms_ = 0;  // The latest commit began at this time. Deletions do not count.
+  std::int64_t marks_due_ms_ = 0;
   std::int64_t commit_took_ms_ = 0;
   std::int64_t backlog_bytes_ = 0;  // The uncommitted changes occupy this much memory.
   BlockedWork blocked_;

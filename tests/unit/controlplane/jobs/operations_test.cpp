@@ -35,6 +35,16 @@ TEST_F(Jobs, AStatusHasTheSubmissionAndTheLastFiveAttempts) {
   EXPECT_EQ(attempts, "3:503 4:504 5:505 6:506 7: ");
 }
 
+TEST_F(Jobs, OtherCommitsNeitherHastenNorDelayTheMarkOfARunningJob) {
+  daemon_->accept(token_of(submit()));
+  for (int ms = 0; ms < 20; ms += 5) {
+    daemon_->accept(token_of(submit()));
+    EXPECT_EQ(sql("SELECT count(*) FROM sluice_jobs WHERE state = 1"), 0);
+    run(5);
+  }
+  EXPECT_EQ(sql("SELECT count(*) FROM sluice_jobs WHERE state = 1"), 5);
+}
+
 TEST_F(Jobs, OnlyTheSubmittingServiceReadsAPayload) {
   const std::string id = submit("&type=7", "secret");
   agent::PassClaims limited = pass_of();
