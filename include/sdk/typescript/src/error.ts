@@ -27,6 +27,11 @@ export class SluiceError extends Error {
   ) {
     super(withoutPasses(String(message)));
   }
+
+  /** @internal JSON.stringify() would omit the message, for example from the status of a job. */
+  toJSON(): object {
+    return {...this, message: this.message};
+  }
 }
 
 /** A handler throws this to give its caller a code. A gateway makes one from 400 to 599 the HTTP status. */

@@ -96,3 +96,11 @@ it('only its own oversized output ends a job', async () => {
   assert.equal(await codeOf(({job}) => job.save(new Uint8Array(2 << 20))), 413);
   assert.equal(await codeOf(() => Promise.reject(new SluiceError('a nested reply', 'too large'))), 0);
 });
+
+it('a status keeps the text of its error in JSON', async (t) => {
+  const {agent, peer} = await open(t, READY);
+  const status = agent.job(FROM).status();
+  await answer(peer, 'state=failed&reason=3&code=404&error=no+such+order\n');
+  const {error} = JSON.parse(JSON.stringify(await status));
+  assert.deepEqual([error.message, error.reason, error.code], ['no such order', 'refused', 404]);
+});
