@@ -4,7 +4,6 @@
 #include <fmt/ranges.h>
 #include <algorithm>
 #include "config/jobs.hpp"
-#include "controlplane/jobs/broker/history.hpp"
 #include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
 
@@ -375,7 +374,7 @@ void JobService::retry(Exchange& exchange, JobRow* row) {
   next.attempts = 0;
   next.losses = 0;
   next.due_ms =
-      std::max(ledger_.clock().now_ms(), keeps_due_time(row->header, *terms) ? next.due_ms : 0);
+      std::max(ledger_.clock().now_ms(), ledger_.keeps_due_time(*row, *terms) ? next.due_ms : 0);
   next.delete_ms = 0;
   terms->set_ends_ms(next.due_ms + terms->lifetime_ms());
   if (!is_operator(exchange.lane))
@@ -421,7 +420,13 @@ void JobService::list(const Exchange& exchange) {
   const JobRequest& request = exchange.request;
   const bool sees_all = is_operator(exchange.lane);
   const auto caller = sees_all ? nullptr : exchange.message->caller;
-  Listing::Request page{.scan = {request.after, request.limit, exchange.lane, request.state},
+  LaneKey lane = exchange.lane;
+  if (sees_all) lane.service.clear();
+  const auto cursor = listing_.read_cursor(lane, request.after);
+  if (!cursor)
+    return reject(exchange, Code::kInvalid, "'after' must be the 'next' of an earlier page");
+  Listing::Request page{.scan = {cursor->after, request.limit, lane, request.state},
+                        .old_jobs_after = cursor->old_jobs_after,
                         .checks_passes = request.checks_passes,
                         .view = exchange.view,
                         .head = sees_all ? pauses_line(exchange.lane.tenant) : LineWriter(),
@@ -431,7 +436,6 @@ void JobService::list(const Exchange& exchange) {
                             },
                         .on_reply = [this, number = exchange.number](
                                         const std::string& lines) { reply(number, lines); }};
-  if (sees_all) page.scan.lane.service.clear();
   if (!listing_.start(std::move(page)))
     reject(exchange, Code::kResend, "too many lists of jobs are being read");
 }

@@ -35,6 +35,16 @@ TEST_F(Jobs, AStatusHasTheSubmissionAndTheLastFiveAttempts) {
   EXPECT_EQ(attempts, "3:503 4:504 5:505 6:506 7: ");
 }
 
+TEST_F(Jobs, OtherCommitsNeitherHastenNorDelayTheMarkOfARunningJob) {
+  daemon_->accept(token_of(submit()));
+  for (int ms = 0; ms < 20; ms += 5) {
+    daemon_->accept(token_of(submit()));
+    EXPECT_EQ(sql("SELECT count(*) FROM sluice_jobs WHERE state = 1"), 0);
+    run(5);
+  }
+  EXPECT_EQ(sql("SELECT count(*) FROM sluice_jobs WHERE state = 1"), 5);
+}
+
 TEST_F(Jobs, OnlyTheSubmittingServiceReadsAPayload) {
   const std::string id = submit("&type=7", "secret");
   agent::PassClaims limited = pass_of();
@@ -100,6 +110,17 @@ TEST_F(Jobs, ARetryKeepsAChosenDueTimeButNotTheBackoff) {
   ask("cancel", delayed);
   ask("retry", delayed);
   EXPECT_NE(token_of(delayed), 0U);
+}
+
+TEST_F(Jobs, ARetrySkipsTheDelayUnlessARestoreHasFailedTheJob) {
+  const std::string id = submit("&delay=1000");
+  daemon_->scheduler().deny(daemon_->scheduler().passes().begin()->first, "revoked");
+  run(500);
+  EXPECT_EQ(field(id) + field(id, "due"), "failed");
+  agent::PassClaims renewed = pass_of();
+  ++renewed.id;
+  ask("retry", id, renewed);
+  EXPECT_NE(token_of(id), 0U);
 }
 
 TEST_F(Jobs, ARetriedJobIsNoLongerSuspectedOfCrashingWorkers) {
@@ -225,6 +246,20 @@ TEST_F(Jobs, TheKeyOfAJobThatWillNotRunCausesAWarning) {
   EXPECT_FALSE(ask("retry", id).fields.contains("warning"));
   ask("cancel", id);
   EXPECT_TRUE(daemon_->ask(request).fields["warning"].contains("cancelled job"));
+}
+
+TEST_F(Jobs, AServicesCursorHidesTheSequenceNumbers) {
+  const std::string first = submit();
+  const std::string second = submit();
+  const std::string next = daemon_->ask("op=list&limit=1").fields["next"];
+  EXPECT_NE(daemon_->ask("op=list&limit=1").fields["next"], next);
+  restart();
+  EXPECT_EQ(lines_of(daemon_->ask("op=list&after=" + next).bytes).at(0)["id"], second);
+  EXPECT_EQ(lines_of(daemon_->ask("op=list&after=1").bytes).at(0)["id"], first);
+  EXPECT_EQ(daemon_->ask("op=list&after=" + next, pass_of("acme/prod/shop")).code, 400);
+  for (const std::string& wrong : std::vector<std::string>{"", "-1", "1x", next.substr(4)})
+    EXPECT_EQ(daemon_->ask("op=list&after=" + wrong).code, 400);
+  EXPECT_EQ(daemon_->ask("op=list&limit=1", as_operator()).fields["next"], "1");
 }
 
 TEST_F(Jobs, AListAsksAboutThePassesOfJobsThatEndedEarlier) {
