@@ -45,6 +45,21 @@ press '\n'
 check "the keyboard reaches its page, with members" shows '[aria-label=Replicas] tr' "$(agent files)" 'at s' '100 %'
 check "and callers" shows '[aria-label=Callers] tr' e2e/test/shop
 
+check "a panel does not repeat the socket" shows 'footer .command[data-copy*="--socket"]' 'sluice service show'
+in_page 'window.honest = fetch;
+  window.fetch = async (...given) => {
+    const reply = await (await honest(...given)).json();
+    const rows = given[0].includes("service/list") && reply.answer?.services;
+    if (rows) rows.push({...rows[0], name: "stopped", health: "idle", members: 0, problem: ""});
+    return Response.json(reply);
+  };' >/dev/null
+view ''
+check "a stopped service is only counted" shows '[data-inactive]' 'Show 1 without replicas'
+is "and is not listed" "$(in_page 'return document.querySelector(".grid").textContent.includes("stopped")')" false
+in_page 'document.querySelector("[data-inactive]").click()' >/dev/null
+check "until the user asks for it" shows '[aria-label=Services] tr' stopped
+in_page 'window.fetch = honest' >/dev/null
+
 # ---- The views.
 for name in busy idle; do start_in h1 $name "$programs/slow-agent" "$work/$name.agent" $name; done
 wait_for gets 2 '.usable' capability members work --tenant 1

@@ -1,6 +1,11 @@
 // Queries to the console, and the addresses of views. The secret arrives behind the # of the link, which browsers do
 // not send; it is taken out of the address at once, so that the address of a view can be shared.
 
+import {reworded} from './format.js';
+
+const EXPLANATIONS = new Set(['problem', 'message', 'remedy', 'why', 'text']);
+const revive = (key, value) => (EXPLANATIONS.has(key) && typeof value === 'string' ? reworded(value) : value);
+
 const memory = new Map();
 // A proxy can put the consoles of several routers below one origin, and each has its own secret.
 const stored = (key) => `${new URL('.', location.href).pathname}${key}`;
@@ -46,7 +51,7 @@ export async function ask(name, values = {}, patienceMs = 15000) {
       headers: {'Sluice-Secret': secret},  // a proxy in front may need Authorization for its own login
       signal: AbortSignal.timeout(patienceMs),
     });
-    if (response.ok) return await response.json();
+    if (response.ok) return JSON.parse(await response.text(), revive);
     if (response.status >= 502) throw new Error('the response came from a proxy, not from the console');
     return {error: {code: response.status === 401 ? 'locked' : 'refused', message: await response.text()}};
   } catch {

@@ -6,7 +6,7 @@ import {latency, percent, rate} from './format.js';
 import {icon} from './parts.js';
 
 const HEALTH = new Map([
-  ['good', {tone: 'good', sign: 'good', word: 'healthy'}],
+  ['good', {tone: 'good', sign: 'good', word: 'good'}],
   ['idle', {tone: 'quiet', sign: 'idle', word: 'idle'}],
   ['degraded', {tone: 'warn', sign: 'warn', word: 'degraded'}],
   ['failing', {tone: 'fail', sign: 'fail', word: 'failing'}],

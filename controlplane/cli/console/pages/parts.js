@@ -2,7 +2,7 @@
 
 import {link} from './api.js';
 import {h, patch} from './dom.js';
-import {bytes, duration, number, sentence, time, words} from './format.js';
+import {bytes, duration, number, sentence, time, withoutSocket, words} from './format.js';
 
 export const ICONS = {
   services: 'M3 12h4l3-8 4 16 3-8h4',
@@ -37,8 +37,8 @@ export function reach(word) {
 
 export const agentLink = (name, id) => h('a.name', {href: link('agents', {agent: name || id})}, name || id);
 
-export const command = (line) =>
-  h('button.command', {type: 'button', 'data-copy': line, title: 'Copy this command'}, h('code', line), icon('copy'));
+export const command = (line, shown = line) =>
+  h('button.command', {type: 'button', 'data-copy': line, title: `Copy: ${line}`}, h('code', shown), icon('copy'));
 
 // A text of the router, in which commands stand between backticks, or from 'sluice or 'systemctl to the next quote.
 export function prose(text) {
@@ -72,7 +72,10 @@ export function table(headings, rows) {
     h('tbody', rows.map((cells) => h('tr', cells.map((cell, i) => h(`td${kinds[i]}`, cell)))))));
 }
 
-const LABELS = new Map([['socket', 'NUMA node'], ['speed_mbps', 'Speed, Mbit/s'], ['rx_nombuf', 'Buffers missing']]);
+const LABELS = new Map([
+  ['socket', 'NUMA node'], ['speed_mbps', 'Speed, Mbit/s'], ['rx_nombuf', 'Buffers missing'], ['nics', 'NICs'],
+  ['seals', 'Can encrypt'],
+]);
 const labelOf = (key) => LABELS.get(key) ?? sentence(words(key.replace(/_(ns|bytes)$/, ''))
   .replaceAll(/\b(mac|mtu|vlan|udp|lacp|rx|tx)\b/g, (word) => word.toUpperCase()));
 const isObject = (value) => value?.constructor === Object;
@@ -116,7 +119,7 @@ export function panel(title, {kind = '', fixed = [], aside = null} = {}) {
     patch(body, failed ?
       h('div.empty.failed', {role: 'status'}, h('p', prose(sentence(failed.error.message)))) :
       render(...all.map((reply) => reply?.answer)));
-    patch(foot, all.map((reply) => reply?.command && command(reply.command)));
+    patch(foot, all.map((reply) => reply?.command && command(reply.command, withoutSocket(reply.command))));
   }
   return {element, show, say, retitle: (text) => patch(heading, text)};
 }

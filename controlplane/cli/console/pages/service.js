@@ -54,14 +54,16 @@ const jobTiles = ({waiting, running, failed, oldest_s: oldest, stalled}, row) =>
 ];
 
 // A member that is killed or hangs stays until its lease ends, and calls that it never took are not its failures.
-function memberState({id, router, failing, problem, calls}, row) {
+function memberState({id, router, failing, problem, calls, open}, row) {
   if (!id) return '';
   if (!router) return signed({tone: 'quiet', sign: 'idle', word: 'has gone'});
   if (failing) return signed(healthOf({health: 'failing'}));
   if (problem) return signed(healthOf({health: problem}));
   if (row.health === 'missing') return signed({tone: 'fail', sign: 'missing', word: 'not reached'});
   const isProven = calls > 0 && row.health !== 'failing';
-  return signed({...healthOf({health: isProven ? 'good' : 'idle'}), word: `at ${router}`});
+  const condition = !isProven && calls + open > 0 ? {tone: 'quiet', sign: 'wait', word: 'busy'} :
+    healthOf({health: isProven ? 'good' : 'idle'});
+  return [signed(condition), h('small', `at ${router}`)];
 }
 
 function memberTable({service: row, members}) {

@@ -8,7 +8,7 @@ import {
 } from './calls.js';
 import {h, patch} from './dom.js';
 import {latency, number, percent, scaled, sum} from './format.js';
-import {inTrouble, keyOf} from './graph.js';
+import {inTrouble, isInactive, keyOf} from './graph.js';
 import {empty, field, panel, table, tenantField, tile} from './parts.js';
 import {coverage, gateways, mcpServers, passes} from './surroundings.js';
 import {verdict, waiting} from './verdict.js';
@@ -46,17 +46,20 @@ function callersOf({callers}) {
   rest > 0 && h('small', `+${rest}`));
 }
 
-function serviceTable(rows, isPart, page) {
-  const shown = page.values.rows === 'all' ? rows : rows.slice(0, ROWS_AT_FIRST);
+function serviceTable(rows, inactive, isPart, page) {
+  const shown = page.values.rows === 'all' || page.values.inactive ? rows : rows.slice(0, ROWS_AT_FIRST);
   const withTenant = new Set(rows.map((row) => row.tenant)).size > 1;
   const remark = (row) => [withTenant && `tenant ${row.tenant_name || row.tenant}`, kindOf(row)].filter(Boolean);
   return [
+    shown.length > 0 &&
     table(['Service', 'Health?', 'Called by?', '>Replicas?', '>Calls', '>Errors', '>p50?', '>p99'], shown.map((row) => [
       [serviceLink(row), remark(row).length > 0 && h('small', remark(row).join(' · ')), h('div.narrow', health(row))],
       health(row), callersOf(row), row.members === null ? '–' : number(row.members), ...figureCells(row),
     ])),
     shown.length < rows.length &&
       h('p.pages', h('button.plain', {type: 'button', 'data-rows': 'all'}, `Show all ${number(rows.length)}`)),
+    inactive > 0 && h('p.pages', h('button.plain', {type: 'button', 'data-inactive': page.values.inactive ? '' : '1'},
+      `${page.values.inactive ? 'Hide' : 'Show'} ${number(inactive)} without replicas or recent calls`)),
     isPart && h('p.hint', `The router has more than ${LISTED} services. Search for the beginning of a name.`),
   ];
 }
@@ -70,8 +73,9 @@ function matching(list, begun, search) {
   return [...found, ...begun?.services.filter((row) => !known.has(keyOf(row))) ?? []];
 }
 
-const nothing = (values) => (values.search || values.tenant ? empty('No service matches') :
-  empty('No service yet', 'A service appears here when an agent offers or calls it.'));
+const nothing = (values, inactive) => (values.search || values.tenant ? empty('No service matches') :
+  empty(inactive > 0 ? 'No active service' : 'No service yet',
+    'A service appears here when an agent offers or calls it.'));
 
 export function services(page) {
   const top = h('div.top', waiting());
@@ -84,19 +88,24 @@ export function services(page) {
       field(page, 'search', 'Service or caller', {type: 'search', maxlength: 255, placeholder: 'Service or caller'}),
       tenant.element)});
   const list = panel('Services', {kind: '.wide'});
-  list.element.addEventListener('click', ({target}) => target.dataset.rows && page.set({rows: target.dataset.rows}));
+  list.element.addEventListener('click', ({target}) => target.matches('.pages button') && page.set(target.dataset));
   const [mcp, doors, ending, lacking] =
     ['MCP servers', 'Gateways', 'Passes that expire soon', 'What is not counted'].map((title) => panel(title));
   let last = null;
 
+  const listed = (rows) => (page.values.inactive ? rows : rows.filter((row) => !isInactive(row)));
+  const withListed = (answer) => ({...answer, services: listed(answer.services)});
+
   function showServices(reply, begun) {
-    const rows = reply.answer ? matching(reply.answer, begun?.answer, page.values.search ?? '') : [];
+    const found = reply.answer ? matching(reply.answer, begun?.answer, page.values.search ?? '') : [];
+    const rows = page.values.search ? found : listed(found);
+    const inactive = page.values.search ? 0 : found.filter(isInactive).length;
     const isPart = (begun ?? reply).answer?.more;
-    patch(figures, reply.answer && tiles(reply.answer));
+    patch(figures, reply.answer && tiles(withListed(reply.answer)));
     map.show(rows, {isPart});
-    picture.show(reply, () => rows.length === 0 && nothing(page.values));
-    list.element.hidden = rows.length === 0;
-    list.show(begun ?? reply, () => serviceTable(rows, isPart, page));
+    picture.show(reply, () => rows.length === 0 && nothing(page.values, inactive));
+    list.element.hidden = found.length === 0;
+    list.show(begun ?? reply, () => serviceTable(rows, inactive, isPart, page));
     lacking.show(reply, (answer) => coverage(answer.coverage));
   }
 
@@ -123,7 +132,7 @@ export function services(page) {
       const [begun, servers] = isPart ? await Promise.all([search && askFor(search), askFor('mcp/')]) : [null, reply];
       if (!wanted()) return;
       if (begun) showServices(reply, begun);
-      mcp.show(servers, mcpServers);
+      mcp.show(servers, (answer) => mcpServers(withListed(answer)));
     },
     close: map.close,
   };

@@ -6,7 +6,8 @@ import test from 'node:test';
 // Node.js takes a file *.js without a package for CommonJS.
 const load = (name) => import(`data:text/javascript,${encodeURIComponent(
   readFileSync(new URL(`../../../../controlplane/cli/console/pages/${name}`, import.meta.url), 'utf8'))}`);
-const {graphOf, keyOf, neighbours} = await load('graph.js');
+const {graphOf, isInactive, keyOf, neighbours} = await load('graph.js');
+const {reworded, withoutSocket} = await load('format.js');
 const {layOut} = await load('layout.js');
 
 const row = (name, servedBy, callers, more = {}) => ({
@@ -78,4 +79,23 @@ test('cards do not overlap, lines cross none, and all fits the width', () => {
 test('callers stand to the left, and only the line that closes a cycle runs back', () => {
   const edges = [[0, 1], [1, 2], [2, 3], [3, 1]].map(([from, to]) => ({from, to, fromAt: 15, toAt: 40}));
   assert.deepEqual(layOut(Array(4).fill({height: 70}), edges, 1100).lines.map(({tip}) => tip.direction), [1, 1, 1, -1]);
+});
+
+test('a service is inactive only without replicas, calls and problems', () => {
+  const stopped = {health: 'idle', members: 0, problem: ''};
+  assert.ok(isInactive(stopped) && isInactive({...stopped, members: null}));
+  for (const change of [{members: 1}, {health: 'missing'}, {health: 'good'}, {problem: 'stalled'}]) {
+    assert.ok(!isInactive({...stopped, ...change}));
+  }
+});
+
+test('panels omit the socket, however it is quoted', () => {
+  for (const option of ['', '--socket /run/api.sock ', `--socket '/ann'\\''s files/api.sock' `]) {
+    assert.equal(withoutSocket(`sluice ${option}capability show 'a and b'`), `sluice capability show 'a and b'`);
+  }
+});
+
+test('capabilities have replicas, and bonds have members', () => {
+  assert.equal(reworded('capability has no available member'), 'capability has no available replica');
+  assert.equal(reworded('member eth1 has no link'), 'member eth1 has no link');
 });
