@@ -362,8 +362,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }}: The router has reached its agent limit and rejects new agents. Or: Agents
-            are at 95 % of their limit, or heartbeats or requests at 80 %'
+          summary: '{{ $labels.instance }}: The router is at or near its limit for agents, heartbeats or requests'
           description: 'Run `sluice status` on the router.'
       - alert: SluiceDeadAgentsStay
         expr: '(increase(sluice_lease_excuses_total[5m]) > 0) or on (job, instance)
@@ -417,8 +416,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.service }}: Most calls to a service fail. Or: The error rate of a service is above its
-            threshold, or its handlers hang'
+          summary: '{{ $labels.service }}: Too many calls to the service fail or hang'
           description: 'Run `sluice status` on any router. Remedy: `sluice service show NAME` shows its recent errors.'
       - alert: SluiceServiceDegraded
         expr: 'max by (job, tenant, service) (max without (problem, level)
@@ -427,8 +425,7 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.service }}: One of several replicas of a service fails most of its calls. Or: A replica
-            hangs, is much slower than the others, or has many more errors'
+          summary: '{{ $labels.service }}: A replica is much less reliable or slower than the others'
           description: 'Run `sluice status` on any router. Remedy: `sluice service show NAME` names the replica.'
       - alert: SluiceJobsDown
         expr: 'sluice_health_problems{problem="jobs_down"} > 0'
@@ -510,8 +507,7 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: '{{ $labels.instance }}: The dataplane is not connected. Or: The dataplane does not respond. Or: The
-            dataplane has been loading its routes for more than 5 s'
+          summary: '{{ $labels.instance }}: The dataplane is not ready'
           description: 'Run `sluice status` on the router.'
       - alert: SluiceWorkerHangs
         expr: 'sluice_health_problems{problem="worker_hangs"} > 0'
@@ -538,8 +534,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }}, table {{ $labels.table }}: A table of the dataplane is 95 % full. Or: A
-            table of the dataplane is 90 % full'
+          summary: '{{ $labels.instance }}, table {{ $labels.table }}: The table is at least 90 % full'
           description: 'Run `sluice status` on the router. Remedy: raise its limit, and restart the dataplane.'
       - alert: SluiceBuffersNearlyUsedUp
         expr: 'sluice_health_problems{problem="buffers_low"} > 0'

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <regex>
 #include <set>
 #include <vector>
@@ -75,6 +76,18 @@ std::string subject(const Row& row) {
   return "{{ $labels.instance }}" + (parts.empty() ? "" : ", " + parts);
 }
 
+// An alert for several problems needs one sentence that covers them all.
+std::string summary(const Rows& rows) {
+  const std::map<std::string_view, std::string_view> shared = {
+      {"SluiceNearAgentLimits",
+       "The router is at or near its limit for agents, heartbeats or requests"},
+      {"SluiceServiceFailing", "Too many calls to the service fail or hang"},
+      {"SluiceServiceDegraded", "A replica is much less reliable or slower than the others"},
+      {"SluiceDataplaneNotReady", "The dataplane is not ready"},
+      {"SluiceTableNearlyFull", "The table is at least 90 % full"}};
+  return std::string(rows.size() == 1 ? rows[0].meaning : shared.at(rows[0].alert.name));
+}
+
 std::string rule(const Rows& rows) {
   const Row& first = rows[0];
   const Alert& alert = first.alert;
@@ -90,7 +103,7 @@ std::string rule(const Rows& rows) {
       "        annotations:\n{}{}",
       alert.name, member(8, "expr", expression(rows)), alert.after,
       alert.is_critical || first.severity == Severity::kStops ? "critical" : "warning",
-      member(10, "summary", subject(first) + ": " + joined(rows, &Row::meaning, ". Or: ")),
+      member(10, "summary", subject(first) + ": " + summary(rows)),
       member(10, "description", description));
 }
 
