@@ -106,26 +106,6 @@ constexpr Option kTokenOptions[] = {
      "with --file: address or host name of a router; on the router's own host, it can "
      "also be the path of a local port, such as /run/sluice/local/NAME; may be given several "
      "times, the preferred address first"}};
-constexpr Parameter kAskParameters[] = {
-    {"DESTINATION", Kind::kText,
-     "name or id of an agent, or @ followed by a capability for any agent that offers it"}};
-constexpr Option kAskOptions[] = {
-    {"file", "FILE", Form::kValue, Kind::kFile,
-     "credentials file of the agent to act as, from 'sluice agent token' or 'sluice pass create'; "
-     "default: the environment variables SLUICE_PASS and SLUICE_ROUTERS"},
-    {"data", "TEXT", Form::kValue, Kind::kAnyText,
-     "request payload, or @FILE to read it from a file; default: standard input"},
-    {"timeout", "SECONDS", Form::kValue, Kind::kDuration,
-     "give up after this time; default: wait as long as the other agent is working on the "
-     "request"},
-    {"priority", "N", Form::kValue, Kind::kClass,
-     "0 to 7; a replica serves queued requests with a higher priority first", "3"},
-    {"wait", "SECONDS", Form::kValue, Kind::kDuration,
-     "how long to wait for the agent, or the first replica of the capability, to register", "2"},
-    {"traceparent", "TEXT", Form::kValue, Kind::kAnyText,
-     "W3C traceparent value to send with the request; an invalid value is ignored"},
-    {"trace", "", Form::kFlag, Kind::kText,
-     "trace the first datagrams of the request; 'sluice trace --recent' lists them"}};
 constexpr Parameter kRevoked[] = {
     {"WHAT", Kind::kText,
      "id of a pass; or name or id of an agent, a service, or a pattern such as 'acme/*/web/*', "
@@ -150,7 +130,7 @@ constexpr Option kForTenant{"tenant",
                             "only for messages of this tenant; 0: for messages of all tenants",
                             "0"};
 constexpr Option kCapabilityListOptions[] = {
-    {"prefix", "TEXT", Form::kValue, Kind::kText, "only addresses that begin with this text"},
+    {"prefix", "TEXT", Form::kValue, Kind::kPattern, "only addresses that begin with this text"},
     {"tenant", "N", Form::kValue, Kind::kTenant, "only addresses that this tenant may use"},
     {"limit", "N", Form::kValue, Kind::kCount, "show at most this many addresses"}};
 constexpr Option kExplainOptions[] = {
@@ -298,8 +278,7 @@ constexpr Command kCommands[] = {
      "serve a Python application (sluice.App) until Ctrl-C or SIGTERM, using python3 from the "
      "active virtual environment or PATH",
      kRunParameters, kNoOptions, run_application},
-    {"status", "",
-     "show problems and the state of the router: processes, link, tables, ports, workers",
+    {"status", "", "show problems and the state of the router: daemons, tables, ports, workers",
      kNoParameters, kStatusOptions, status},
     {"doctor", "",
      "check this machine, the configuration and the running router, and show how to fix each "
@@ -377,8 +356,9 @@ constexpr Command kCommands[] = {
      kAddress, kCapabilityAddOptions, capability_add},
     {"capability", "delete", "undo 'capability add'", kAddress, kCapabilityDeleteOptions,
      capability_delete},
-    {"route", "lookup", "show the route of messages to an id or name", kTarget, kNoOptions,
-     route_lookup},
+    {"route", "lookup",
+     "show the route of messages to an agent or capability; for an IP address, use 'ip route get'",
+     kTarget, kNoOptions, route_lookup},
     {"route", "count", "count the routes, by kind", kNoParameters, kNoOptions, route_count},
     {"adjacency", "list", "list the next hops and their states", kNoParameters, kPortOptions,
      adjacency_list},

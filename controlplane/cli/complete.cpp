@@ -9,6 +9,7 @@
 #include "config/change/candidate.hpp"
 #include "controlplane/cli/config/config_keys.hpp"
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/values.hpp"
 
@@ -91,7 +92,7 @@ Place place_of(std::span<const std::string> words) {
                       std::string_view(word).substr(2, equals - std::min<std::size_t>(equals, 2)));
       if (option == nullptr || option->form == Form::kFlag) continue;
       if (equals == std::string::npos) {
-        place.waiting = option;
+        if (option->form != Form::kOptionalValue) place.waiting = option;
       } else {
         place.given.values[option->name].push_back(word.substr(equals + 1));
       }
@@ -121,6 +122,20 @@ Candidates agent_names(Client& client, const std::string& prefix) {
   return names;
 }
 
+Candidates capability_names(Client& client, const std::string& prefix) {
+  constexpr std::uint32_t kMost = 200;
+  api::ListCapabilitiesRequest request;
+  request.set_prefix(prefix);
+  request.set_limit(kMost);
+  Candidates names;
+  (void)client.call(request, [&](const api::CapabilityPage& page) {
+    for (const auto& address : page.addresses())
+      if (!address.address().empty()) names.push_back(address.address());
+    return true;
+  });
+  return names;
+}
+
 Candidates service_names(Client& client, const std::string& prefix) {
   constexpr std::uint32_t kMost = 200;
   api::ListServicesRequest request;
@@ -134,17 +149,36 @@ Candidates service_names(Client& client, const std::string& prefix) {
   return names;
 }
 
+// Completes a value that may be a capability. A destination needs the @, and the other kinds keep
+// it if it was typed.
+Candidates callable_names(Kind kind, Client& client, const std::string& prefix) {
+  const bool has_at = prefix.starts_with('@');
+  const bool needs_at = kind == Kind::kDestination || kind == Kind::kCallee;
+  const std::string start = prefix.substr(has_at ? 1 : 0);
+  Candidates found;
+  if (!has_at && (needs_at || kind == Kind::kTarget)) found = agent_names(client, prefix);
+  const Candidates names =
+      kind == Kind::kService ? service_names(client, start) : capability_names(client, start);
+  for (const std::string& name : names)
+    found.push_back(has_at || needs_at ? '@' + name : name);
+  return found;
+}
+
 // Returns the names that the running router knows; empty if the router does not answer.
 Candidates values_of(Kind kind, Client& client, const std::string& prefix) {
   Candidates found;
   switch (kind) {
     case Kind::kAgent:
     case Kind::kAgentName:
+      return agent_names(client, prefix);
     case Kind::kTarget:
     case Kind::kDestination:
-      return agent_names(client, prefix);
+    case Kind::kCallee:
+    case Kind::kCapability:
+    case Kind::kAddress:
+    case Kind::kPattern:
     case Kind::kService:
-      return service_names(client, prefix);
+      return callable_names(kind, client, prefix);
     case Kind::kPort:
       if (const auto ports = client.call(api::ListPortsRequest{}); ports) {
         for (const auto& port : ports->ports())
@@ -164,9 +198,11 @@ Candidates values_of(Kind kind, Client& client, const std::string& prefix) {
       }
       return found;
     case Kind::kTenant:
+    case Kind::kTenantName:
       if (const auto tenants = client.call(api::ListTenantsRequest{}); tenants) {
         for (const auto& tenant : tenants->tenants())
-          found.push_back(tenant.name().empty() ? std::to_string(tenant.id()) : tenant.name());
+          found.push_back(tenant.name().empty() || parse_count(prefix) ? std::to_string(tenant.id())
+                                                                       : tenant.name());
       }
       return found;
     case Kind::kFile:
@@ -196,6 +232,8 @@ Candidates option_names(const Command* command) {
     for (const auto& option : options) {
       const std::string name = "--" + std::string(option.name);
       if (std::ranges::find(found, name) == found.end()) found.push_back(name);
+      if (const auto alias = alias_of(option.name); !alias.empty())
+        found.push_back("--" + std::string(alias));
     }
   };
   if (command != nullptr) add(command->options);
@@ -212,7 +250,10 @@ const Parameter* next_parameter(const Place& place) {
   if (at < parameters.size()) return &parameters[at];
   if (parameters.empty()) return nullptr;
   const Kind last = parameters.back().kind;
-  return last == Kind::kConfigValue || last == Kind::kCommand ? &parameters.back() : nullptr;
+  return last == Kind::kConfigValue || last == Kind::kCommand ||
+                 (last == Kind::kFile && parameters.back().repeated)
+             ? &parameters.back()
+             : nullptr;
 }
 
 Candidates command_words(const std::vector<std::string>& before) {
@@ -257,9 +298,10 @@ Outcome complete(Context& c) {
   words.pop_back();
   if (words.empty()) return kDone;  // the program's own name is still being typed
   const Place place = place_of(std::span(words).subspan(1));
-  // The command line that is being completed may contain a --socket of its own.
-  const bool elsewhere = place.given.has("socket");
-  Client other(elsewhere ? place.given.text("socket") : c.client.socket(), std::chrono::seconds(1));
+  // The command line that is being completed may name another router.
+  const bool elsewhere = place.given.has("socket") || place.given.has("config");
+  Client other(elsewhere ? socket_of(place.given, c.environment).value_or("") : c.client.socket(),
+               std::chrono::seconds(1));
   const std::string file = place.given.has("config") ? place.given.text("config")
                            : c.args.has("config")    ? c.args.text("config")
                                                      : c.environment.default_config;

@@ -24,7 +24,9 @@ inline constexpr Parameter kKeyOrAll[] = {
     {"KEY", Kind::kConfigKey,
      "a key or a part of the configuration; default: the whole configuration", true}};
 inline constexpr Parameter kNewFile[] = {
-    {"FILE", Kind::kFile, "file that contains the whole new configuration; -: standard input"}};
+    {"FILE", Kind::kFile,
+     "file that contains the whole new configuration; -: standard input; to apply the changes of "
+     "'config set', use 'sluice config commit' instead"}};
 inline constexpr Parameter kRevision[] = {
     {"REVISION", Kind::kNumber, "number in `sluice config history`; default: the previous one",
      true}};

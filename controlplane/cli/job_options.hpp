@@ -11,7 +11,7 @@ inline constexpr Parameter kJobIds[] = {{"ID", Kind::kId, "id of a job", false, 
 inline constexpr Parameter kJobIdsOrFilter[] = {
     {"ID", Kind::kId, "id of a job; omit it to select jobs with --state and --to", true, true}};
 inline constexpr Parameter kJobDestination[] = {
-    {"DESTINATION", Kind::kText, "capability, pattern or agent, such as @report/build"}};
+    {"DESTINATION", Kind::kCallee, "capability, pattern or agent, such as @report/build"}};
 
 inline constexpr Option kJobFile{
     "file", "FILE", Form::kValue, Kind::kFile,
@@ -32,7 +32,7 @@ inline constexpr Option kJobTimeout{
 inline constexpr Option kJobsInState{
     "state", "STATE", Form::kValue, Kind::kJobState,
     "select the jobs in this state: waiting, running, done, failed or cancelled"};
-inline constexpr Option kJobsTo{"to", "DESTINATION", Form::kValue, Kind::kText,
+inline constexpr Option kJobsTo{"to", "DESTINATION", Form::kValue, Kind::kCallee,
                                 "select the jobs with this destination, such as @report/build"};
 inline constexpr Option kJobsRevoked{
     "revoked", "", Form::kFlag, Kind::kText,

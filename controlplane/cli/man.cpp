@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/guide.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/help.hpp"
 #include "sluice/base/roff.hpp"
@@ -13,34 +14,52 @@ std::string item(std::string_view heading, std::string_view text) {
   return fmt::format(".TP\n.B {}\n{}\n", roff(heading), roff(text));
 }
 
+std::string roff_examples(std::string_view topic) {
+  std::string text;
+  for (const Example& example : examples_of(topic)) {
+    // A plain quote would be typeset as a curly one, which the shell does not accept.
+    std::string lines;
+    for (const char c : roff(example.lines))
+      lines += c == '\'' ? std::string("\\(aq") : std::string(1, c);
+    text += fmt::format(".PP\n{}:\n.RS 2\n.EX\n{}\n.EE\n.RE\n", roff(example.purpose), lines);
+  }
+  return text;
+}
+
 std::string of_command(const Command& command) {
-  std::string text = fmt::format(".SS {}\n{}.\n", roff(synopsis(command)), roff(command.help));
+  std::string text =
+      fmt::format(".SS {}\n{}.\n", roff(synopsis(command)), roff(description_of(command)));
   for (const auto& p : command.parameters)
     text += item(p.name, p.help);
   for (const auto& option : command.options)
-    text += item(heading_of(option), option.help);
-  return text;
+    text += item(heading_of(option), description_of(option));
+  const auto legend = legend_of(name_of(command));
+  if (!legend.empty()) text += ".PP\nOutput:\n";
+  for (const Term& term : legend)
+    text += item(term.names, term.meaning);
+  return text + roff_examples(name_of(command));
 }
 
 constexpr std::string_view kHead = R"(.TH SLUICE 1 "" "Sluice" "User commands"
 .SH NAME
-sluice \- inspect and control a Sluice router; ping, send and listen as an agent
+sluice \- set up, configure, inspect and test a Sluice router
 .SH SYNOPSIS
 .B sluice
 .I COMMAND
 [arguments] [options]
 .SH DESCRIPTION
-The commands ping, send and listen act as an agent and exchange UDP messages with a router.
+The commands ask, answer, ping, send, listen, job and selector publish act as an agent, with the
+pass from \-\-file or SLUICE_PASS. The commands setup and dev start a router.
 The commands config check with a file, store restore, store salvage, store verify with a directory,
 store estimate, completion, help and version work without a running router.
 Without a file, config check checks the file that the control plane uses and compares it with the
 configuration in effect. If no control plane is running, it checks the file that the control plane
 would read.
-All other commands talk to the router's control plane on its unix socket.
+Most other commands talk to the router's control plane on its unix socket.
 .PP
 Options may appear before or after a command and its arguments.
-Counts and rates may end in k, M or G. Times may end in ms, s, m or h; a time without a unit is in
-seconds.
+Counts and rates may end in k, M or G. Times may end in ms, s, m, h or d; a time without a unit is
+in seconds. A capability may always be written as @NAME, and \-\-tenant takes a number or a name.
 If a name is unknown, similar names are suggested.
 .SH COMMANDS
 )";
@@ -95,19 +114,28 @@ fewer messages are sent or received than requested, or standard output cannot be
 .TP
 .B 2
 Wrong usage.
-.SH EXAMPLES
-.nf
-sluice status \-\-wait 10
-sluice agent list \-\-tenant 1 \-\-json
-sluice agent token acme/prod/translate/7 \-\-tenant 1 > translate.token
-sluice listen \-\-name acme/prod/translate/7 \-\-tenant 1 \-\-token\-file translate.token \e
-    \-\-router 10.0.0.1
-sluice send acme/prod/translate/7 \-\-name acme/test/sender/1 \-\-tenant 1 \e
-    \-\-count 10k \-\-rate 1k \-\-token\-file sender.token \-\-router 10.0.0.1
-sluice trace \-\-destination acme/prod/translate/7
-sluice store estimate \-\-agents 10M \-\-capabilities 1000 \-\-hosts 5000 \-\-memory 24G
-.fi
 .SH ENVIRONMENT
+.TP
+.B SLUICE_CONFIG
+the configuration file, and thereby the router, if \-\-config is not given
+.TP
+.B SLUICE_PASS
+the pass of commands that act as an agent, if \-\-file is not given
+.TP
+.B SLUICE_ROUTERS
+the routers of those commands, separated by commas
+.TP
+.B VISUAL, EDITOR
+the editor for config edit
+.TP
+.B VIRTUAL_ENV
+the Python environment for sluice run
+.TP
+.B XDG_STATE_HOME, HOME
+where sluice dev keeps its files without \-\-dir
+.TP
+.B TMPDIR, XDG_RUNTIME_DIR
+where sluice dev creates temporary directories
 .TP
 .B COLUMNS
 the width at which help wraps; default: the terminal's width, or 80
@@ -145,6 +173,10 @@ Outcome man(Context& c) {
   for (const auto& option : global_options())
     page += item(heading_of(option), option.help);
   page += item("--help", "show how a command is used");
+  page += ".SH EXAMPLES\nEach command above has its own examples. These are common tasks.\n";
+  page += roff_examples("setup");
+  for (const Topic& topic : topics())
+    if (find_command(topic.noun, {}) == nullptr) page += roff_examples(topic.noun);
   page += kTail;
   c.print(page);
   return kDone;

@@ -1,5 +1,5 @@
-// The options of the commands that act as an agent: ping, send, listen and selector publish. A part
-// of the command table (commands.cpp), which alone includes it. Plain constants; any thread.
+// The options of the commands that act as an agent: ask, ping, send, listen and selector publish. A
+// part of the command table (commands.cpp), which alone includes it. Plain constants; any thread.
 #pragma once
 
 #include "controlplane/cli/shell/command.hpp"
@@ -42,6 +42,31 @@ inline constexpr Option kCapability{"capability", "", Form::kFlag, Kind::kText,
 inline constexpr Option kAllMembers{"all-members", "", Form::kFlag, Kind::kText,
                                     "the destination is a capability; send to all of its replicas"};
 
+inline constexpr Option kPayload{"data", "TEXT", Form::kValue, Kind::kAnyText,
+                                 "payload of the message, or @FILE to read it from a file"};
+inline constexpr Option kLiteralPayload{"text", "TEXT", Form::kValue, Kind::kAnyText,
+                                        "like --data, but a leading @ is part of the payload"};
+
+inline constexpr Parameter kAskParameters[] = {
+    {"DESTINATION", Kind::kCallee,
+     "name or id of an agent, or @ followed by a capability for any agent that offers it"}};
+inline constexpr Option kAskOptions[] = {
+    {"file", "FILE", Form::kValue, Kind::kFile,
+     "credentials file of the agent to act as, from 'sluice agent token' or 'sluice pass create'; "
+     "default: the environment variables SLUICE_PASS and SLUICE_ROUTERS"},
+    {"data", "TEXT", Form::kValue, Kind::kAnyText,
+     "request payload, or @FILE to read it from a file; default: standard input"},
+    {"timeout", "SECONDS", Form::kValue, Kind::kDuration,
+     "give up after this time; default: wait as long as the other agent is working on the "
+     "request"},
+    {"priority", "N", Form::kValue, Kind::kClass,
+     "0 to 7; a replica serves queued requests with a higher priority first", "3"},
+    {"wait", "SECONDS", Form::kValue, Kind::kDuration,
+     "how long to wait for the agent, or the first replica of the capability, to register", "2"},
+    {"traceparent", "TEXT", Form::kValue, Kind::kAnyText,
+     "W3C traceparent value to send with the request; an invalid value is ignored"},
+    {"trace", "", Form::kFlag, Kind::kText,
+     "trace the first datagrams of the request; 'sluice trace --recent' lists them"}};
 inline constexpr Option kPingOptions[] = {
     kOwnFile,
     kRouter,
@@ -80,8 +105,10 @@ inline constexpr Option kSendOptions[] = {
     {"count", "N", Form::kValue, Kind::kCount, "number of messages", "1"},
     {"rate", "PER-SECOND", Form::kValue, Kind::kRate, "messages per second; 0: as fast as possible",
      "0"},
-    {"size", "BYTES", Form::kValue, Kind::kSize, "size of the payload", "64"},
-    {"text", "TEXT", Form::kValue, Kind::kAnyText, "text at the start of the payload"},
+    {"size", "BYTES", Form::kValue, Kind::kSize,
+     "size of the payload; if given, --data is cut or padded to this size", "64"},
+    kPayload,
+    kLiteralPayload,
     {"class", "0-7", Form::kValue, Kind::kClass, "traffic class, 7 is the highest", "3"},
     {"lifetime", "SECONDS", Form::kValue, Kind::kDuration,
      "time after which a message is no longer delivered; rounded up to a power of two in ms; 0: no "
@@ -99,20 +126,20 @@ inline constexpr Option kSendOptions[] = {
      "the exit status is 1"},
     {"wait-notices", "SECONDS", Form::kValue, Kind::kDuration,
      "like --notify, but wait this long for notices after the last message"}};
-inline constexpr Option kPublishOptions[] = {
-    {"record", "FILE", Form::kRequired, Kind::kFile,
-     "JSON object; use /dev/stdin to read it from a pipe"},
-    kOwnFile,
-    kRouter,
-    kName,
-    kOwnId,
-    kOwnTenant,
-    kToken,
-    kTokenFile,
-    kLocal,
-    kRegister,
-    kNoRegister,
-    {"text", "TEXT", Form::kValue, Kind::kAnyText, "payload of the message"}};
+inline constexpr Option kPublishOptions[] = {{"record", "FILE", Form::kRequired, Kind::kFile,
+                                              "JSON object; use /dev/stdin to read it from a pipe"},
+                                             kOwnFile,
+                                             kRouter,
+                                             kName,
+                                             kOwnId,
+                                             kOwnTenant,
+                                             kToken,
+                                             kTokenFile,
+                                             kLocal,
+                                             kRegister,
+                                             kNoRegister,
+                                             kPayload,
+                                             kLiteralPayload};
 inline constexpr Option kListenOptions[] = {
     kOwnFile,
     kRouter,

@@ -14,10 +14,10 @@ inline constexpr Option kPassCreateOptions[] = {
     {"days", "N", Form::kValue, Kind::kCount, "the pass expires after this many days", "90"},
     {"lasts", "SECONDS", Form::kValue, Kind::kDuration,
      "instead of --days: the pass expires after this time, such as 8h"},
-    {"offer", "PATTERN", Form::kRepeated, Kind::kText,
+    {"offer", "PATTERN", Form::kRepeated, Kind::kPattern,
      "capability that the service may offer, or a pattern such as 'web/**'; 'shard' allows all "
      "shards; may be given several times; default: none"},
-    {"call", "PATTERN", Form::kRepeated, Kind::kText,
+    {"call", "PATTERN", Form::kRepeated, Kind::kPattern,
      "capability that the service may call, or a pattern; such a pass works only through a "
      "gateway, unless the tenant requires end-to-end encryption; may be given several times; "
      "default: everything that the tenant may call"},

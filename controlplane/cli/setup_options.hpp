@@ -23,7 +23,7 @@ inline constexpr Option kSetupOptions[] = {
      "call as any service of the tenant"},
     {"default-route", "ADDRESS", Form::kRepeated, Kind::kText,
      "gateway for hosts outside the ports' subnets; may be given several times"},
-    {"tenant", "NAME", Form::kValue, Kind::kText,
+    {"tenant", "NAME", Form::kValue, Kind::kTenantName,
      "name of the first tenant (default: main); with --jobs on an existing router, the tenant that "
      "gets jobs"},
     {"workers", "CORES", Form::kValue, Kind::kText,
@@ -103,7 +103,8 @@ inline constexpr Option kAnswerOptions[] = {
     {"file", "FILE", Form::kValue, Kind::kFile,
      "credentials file of the agent to act as, from 'sluice setup', 'sluice agent token' or "
      "'sluice pass create'; default: the environment variables SLUICE_PASS and SLUICE_ROUTERS"},
-    {"data", "TEXT", Form::kValue, Kind::kAnyText, "the reply; default: the request itself"},
+    {"data", "TEXT", Form::kValue, Kind::kAnyText,
+     "the reply, in which @ names no file; default: the request itself"},
     {"count", "N", Form::kValue, Kind::kCount,
      "stop after this many requests; default: continue until Ctrl-C"}};
 

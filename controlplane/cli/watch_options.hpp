@@ -10,7 +10,7 @@ inline constexpr Option kWatch{"watch",
                                "SECONDS",
                                Form::kOptionalValue,
                                Kind::kDuration,
-                               "repeat at this interval and show rates; default interval: 1 s",
+                               "repeat at this interval and show rates; default: 1 s",
                                "1"};
 inline constexpr Option kSamples{"samples", "N", Form::kValue, Kind::kCount,
                                  "with --watch: stop after this many samples"};
@@ -21,7 +21,8 @@ inline constexpr Option kOfCallers{"tenant", "N", Form::kValue, Kind::kTenant,
                                    "only calls made by this tenant's agents"};
 inline constexpr Option kServiceListOptions[] = {
     kOfCallers,
-    {"prefix", "TEXT", Form::kValue, Kind::kText, "only services whose names begin with this text"},
+    {"prefix", "TEXT", Form::kValue, Kind::kPattern,
+     "only services whose names begin with this text"},
     {"limit", "N", Form::kValue, Kind::kCount, "show this many services, at most 1000", "100"},
     kWatch,
     kSamples};

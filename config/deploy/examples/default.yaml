@@ -7,7 +7,7 @@ router:
   message-port: 7600
 
 dataplane:
-  # Each core runs one worker. Choose cores on the NUMA node of the network cards, and keep all other
+  # Each core runs one worker. Choose cores on the NUMA node of the NICs, and keep all other
   # programs off them (isolcpus, nohz_full).
   workers: [2, 3]
   # manager-core: 1

@@ -105,8 +105,8 @@ Result<std::uint32_t> add_agent(const Subsystems& subsystems, const api::AddAgen
     return std::unexpected(ok.error());
   if (subsystems.tenants.at(static_cast<std::uint16_t>(request.tenant())).seal == Seal::kRequired) {
     return fail(ErrorCode::kInvalidArgument,
-                fmt::format("tenant {} requires sealed calls, and a static agent cannot seal "
-                            "(encrypt) its calls; give static agents a tenant of their own",
+                fmt::format("tenant {} requires encrypted calls, and a static agent cannot "
+                            "encrypt its calls; give static agents a tenant of their own",
                             request.tenant()));
   }
   const auto endpoint =

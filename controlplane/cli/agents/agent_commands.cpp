@@ -67,7 +67,7 @@ std::string render_agent(const api::Agent& a, const Paint& paint) {
     fields.add("lease", fmt::format("{} s, {} left, renewed {}", a.lease_s(), lease_text(a),
                                     time_text(a.renewed_ns())));
     fields.add("moves", with_commas(a.moves()));
-    if (!a.seals().empty()) fields.add("can seal", printable(a.seals()));
+    if (!a.seals().empty()) fields.add("can encrypt", printable(a.seals()));
   }
   return fields.text(paint);
 }

@@ -5,6 +5,7 @@
 #include <chrono>
 
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 
 namespace sluice::cli {
@@ -49,30 +50,31 @@ std::string render_shown(const api::ShowCapabilityReply& r, const Paint& paint) 
   Fields fields;
   fields.add("address", name_of(a));
   fields.add("id", bytes_as_text(a.id()));
-  fields.add("agents", fmt::format("{} at this router, {} of them reachable; {} elsewhere",
-                                   with_commas(a.agents()), with_commas(a.reachable()),
-                                   with_commas(a.elsewhere())));
+  fields.add("replicas", fmt::format("{} at this router, {} of them reachable; {} elsewhere",
+                                     with_commas(a.agents()), with_commas(a.reachable()),
+                                     with_commas(a.elsewhere())));
   for (const auto& use : a.uses()) {
     std::string text = fmt::format(
         "{} for {}", policy_text(use.policy()),
         use.tenant() == 0 ? std::string("all tenants") : fmt::format("tenant {}", use.tenant()));
     if (use.prefer() != api::PREFER_ANY) {
-      text += fmt::format(", {} members first",
+      text += fmt::format(", {} replicas first",
                           enum_word(api::CapabilityPreference_Name(use.prefer())));
     }
     text += fmt::format(", chosen by {}", used_by(use));
-    if (use.left_ns() != 0) text += ", ends in " + duration_text(use.left_ns());
+    if (use.left_ns() != 0) text += ", expires in " + duration_text(use.left_ns());
     fields.add("policy", text);
   }
   for (const auto& group : r.groups()) {
     fields.add(
-        "members",
-        fmt::format("{} for messages of tenant {}: {}, {}, {} slots", policy_text(group.policy()),
-                    fmt::join(group.senders(), " "), counted(group.members(), "agent"),
-                    counted(group.routers(), "router"), with_commas(group.slots())));
-    if (!group.problem().empty()) fields.add("problem", paint.bad(printable(group.problem())));
+        "balancing",
+        fmt::format("messages of tenant {} use policy {}, across {} and {} ({})",
+                    fmt::join(group.senders(), " and "), policy_text(group.policy()),
+                    counted(group.members(), "local replica"),
+                    counted(group.routers(), "other router"), counted(group.slots(), "slot")));
+    if (!group.problem().empty()) fields.add("problem", paint.bad(reworded(group.problem())));
   }
-  if (!r.problem().empty()) fields.add("problem", paint.warn(printable(r.problem())));
+  if (!r.problem().empty()) fields.add("problem", paint.warn(reworded(r.problem())));
   return fields.text(paint);
 }
 
@@ -89,11 +91,11 @@ std::string headline_of(const api::ExplainCapabilityReply& r) {
   return fmt::format("{}\npolicy {}, {}; {}: {} usable\n", printable(r.address()),
                      policy_text(r.policy()),
                      r.slots() == 0 ? std::string("not in use") : counted(r.slots(), "slot"),
-                     counted(r.members(), "member"), with_commas(r.usable()));
+                     counted(r.members(), "replica"), with_commas(r.usable()));
 }
 
 std::string candidacy_text(const api::CapabilityMember& m, const Paint& paint) {
-  return m.state() == "usable" ? paint.good(m.state()) : paint.warn(printable(m.state()));
+  return m.state() == "usable" ? paint.good(m.state()) : paint.warn(reworded(m.state()));
 }
 
 std::string members_left_out(const api::ExplainCapabilityReply& r) {
@@ -103,8 +105,8 @@ std::string members_left_out(const api::ExplainCapabilityReply& r) {
 }
 
 std::string render_members(const api::ExplainCapabilityReply& r, const Paint& paint) {
-  if (r.candidates().empty()) return headline_of(r) + paint.warn(printable(r.problem())) + "\n";
-  Table table({"MEMBER", ">TENANT", ">WEIGHT", ">SHARE", ">LOAD", "ENDPOINT", "STATE"});
+  if (r.candidates().empty()) return headline_of(r) + paint.warn(reworded(r.problem())) + "\n";
+  Table table({"REPLICA", ">TENANT", ">WEIGHT", ">SHARE", ">LOAD", "ENDPOINT", "STATE"});
   for (const auto& m : r.candidates()) {
     table.row({member_name(m), std::to_string(m.tenant()), with_commas(m.weight()),
                percent(m.share()), m.has_load() ? std::to_string(m.load()) : "-",
@@ -120,10 +122,10 @@ std::string render_explained(const api::ExplainCapabilityReply& r, const Paint& 
                         with_commas(r.slot()));
   }
   if (r.has_next()) text += fmt::format("without it  {}\n", member_name(r.next()));
-  if (!r.problem().empty()) text += paint.warn(printable(r.problem())) + "\n";
-  if (!r.why().empty()) text += "the agent in question: " + printable(r.why()) + "\n";
+  if (!r.problem().empty()) text += paint.warn(reworded(r.problem())) + "\n";
+  if (!r.why().empty()) text += "the agent in question: " + reworded(r.why()) + "\n";
   if (r.candidates().empty()) return text;
-  Table table({"MEMBER", ">TENANT", ">SHARE", "ENDPOINT", "STATE"});
+  Table table({"REPLICA", ">TENANT", ">SHARE", "ENDPOINT", "STATE"});
   for (const auto& m : r.candidates()) {
     table.row({member_name(m), std::to_string(m.tenant()), percent(m.share()),
                m.endpoint().empty() ? "-" : m.endpoint(), candidacy_text(m, paint)});

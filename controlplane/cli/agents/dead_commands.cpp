@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/store_stream.hpp"
 #include "controlplane/cli/shell/values.hpp"
@@ -83,12 +84,13 @@ std::string render_letter(const api::ShowDeadLetterReply& r, const Paint& paint)
   const api::DeadLetter& letter = r.letter();
   Fields fields;
   fields.add("number", std::to_string(letter.number()));
-  fields.add("undelivered", fmt::format("{}: {}", time_text(letter.died_ns()), r.reason_text()));
+  fields.add("undelivered",
+             fmt::format("{}: {}", time_text(letter.died_ns()), reworded(r.reason_text())));
   fields.add("sent", time_text(r.sent_ns()));
   fields.add("from",
              fmt::format("{} at {}, port {}", name_or_id(letter.source_name(), letter.source()),
                          r.sender(), printable(r.port())));
-  fields.add("to", destination_of(letter) + (r.all_members() ? ", all members" : ""));
+  fields.add("to", destination_of(letter) + (r.all_members() ? ", all replicas" : ""));
   fields.add("tenant", std::to_string(letter.tenant()));
   fields.add("sequence", std::to_string(r.sequence()));
   fields.add("type", std::to_string(r.message_type()));
@@ -170,7 +172,7 @@ Outcome dead_show(Context& c) {
   }
   const api::ShowDeadLetterReply& r = *reply;
   JsonWriter json;
-  json.begin_object().fields(r.letter()).member("reason_text", r.reason_text());
+  json.begin_object().fields(r.letter()).member("reason_text", reworded(r.reason_text()));
   json.member("sender", r.sender()).member("port", r.port()).member("sent_ns", r.sent_ns());
   json.member("lifetime_ns", r.lifetime_ns()).member("sequence", r.sequence());
   json.member("message_type", r.message_type()).member("traffic_class", r.traffic_class());

@@ -182,11 +182,11 @@ std::string claims_text(const agent::PassClaims& claims, const Paint& paint) {
   fields.add("service", claims.service);
   fields.add("tenant", std::to_string(claims.tenant));
   fields.add("issued", agent::pass_date_text(claims.issued_s));
-  fields.add("ends", end_text(claims.expires_s, is_ending, paint));
+  fields.add("expires", end_text(claims.expires_s, is_ending, paint));
   fields.add("may offer",
              claims.offer.empty() ? "nothing" : fmt::format("{}", fmt::join(claims.offer, " ")));
   const std::string wants = printable(fmt::format("{}", fmt::join(wants_of(claims), " ")));
-  fields.add("may want", wants.empty() ? "nothing" : wants);
+  fields.add("may subscribe", wants.empty() ? "nothing" : wants);
   fields.add("highest weight", std::to_string(claims.weight));
   fields.add("instances", with_commas(claims.instances) + " at each router");
   if (claims.key != 0) fields.add("key", agent::key_id_text(claims.key));
@@ -203,7 +203,7 @@ std::string claims_text(const agent::PassClaims& claims, const Paint& paint) {
                                               fmt::join(claims.tools, " "))));
   }
   if (claims.users) fields.add("users", "its instances are users who sign in at a gateway");
-  if (claims.sealed) fields.add("sealed", "its agents neither make nor accept plaintext calls");
+  if (claims.sealed) fields.add("encrypted", "its agents neither make nor accept plaintext calls");
   if (claims.has_unknown)
     fields.add("more", paint.warn("contains claims that only a newer release understands"));
   return fields.text(paint);
@@ -221,11 +221,11 @@ std::vector<std::pair<std::string_view, std::string>> permissions_of(agent::Pass
           {"may offer", list(claims.offer, "nothing")},
           {"may call", list(claims.call, claims.tools.empty() ? "everything" : "only its tools")},
           {"tools", list(claims.tools, "those of the servers that it may call")},
-          {"may want", list(wants_of(claims), "nothing")},
+          {"may subscribe", list(wants_of(claims), "nothing")},
           {"highest weight", std::to_string(claims.weight)},
           {"instances", with_commas(claims.instances)},
           {"users", claims.users ? "yes" : "no"},
-          {"sealed", claims.sealed ? "yes" : "no"}};
+          {"encrypted", claims.sealed ? "yes" : "no"}};
 }
 
 void warn_of_differences(const Context& c, const agent::PassClaims& old,
@@ -298,7 +298,7 @@ Result<agent::Pass> renew_file(const Context& c, const std::string& path, std::u
 
 std::string render_list(const api::ListPassesReply& reply, const Paint& paint) {
   if (reply.passes().empty()) return "no agent is registered at this router with a matching pass\n";
-  Table table({"ID", ">TENANT", "SERVICE", ">AGENTS", "KEY", "ENDS"});
+  Table table({"ID", ">TENANT", "SERVICE", ">AGENTS", "KEY", "EXPIRES"});
   for (const auto& pass : reply.passes()) {
     table.row({printable(pass.id()), std::to_string(pass.tenant()), printable(pass.service()),
                with_commas(pass.agents()), printable(pass.key()),

@@ -66,6 +66,10 @@ std::string first_callers(const api::ServiceRow& row) {
   return names.empty() ? "-" : fmt::format("{}", fmt::join(names, ", "));
 }
 
+std::string failure_name(const std::string& reason) {
+  return reason == "no_member" ? "no replica" : words(printable(reason));
+}
+
 std::string figures_text(const api::CallFigures& figures) {
   std::string text = counted(figures.calls(), "call");
   if (figures.sends() + figures.posts() != 0) {
@@ -75,8 +79,7 @@ std::string figures_text(const api::CallFigures& figures) {
   std::vector<std::string> reasons;
   std::string cancelled;
   for (const auto& failure : figures.failures()) {
-    const std::string count =
-        with_commas(failure.calls()) + " " + words(printable(failure.reason()));
+    const std::string count = with_commas(failure.calls()) + " " + failure_name(failure.reason());
     if (failure.reason() == "cancelled") {
       cancelled = "; " + count;
     } else {
@@ -115,7 +118,7 @@ std::string what_is_left_out(const api::CallCoverage& coverage, const Paint& pai
 }
 
 std::string render_list(const api::ListServicesReply& reply, const Paint& paint) {
-  Table table({"SERVICE", "TENANT", "HEALTH", ">MEMBERS", ">CALLS/S", ">FAILED", ">ERRORS", ">P50",
+  Table table({"SERVICE", "TENANT", "HEALTH", ">REPLICAS", ">CALLS/S", ">FAILED", ">ERRORS", ">P50",
                ">P99", ">WAITED P99", "CALLERS"});
   std::string problems;
   int troubled = 0;
@@ -158,17 +161,17 @@ std::string headline(const api::ShowServiceReply& reply, const Paint& paint) {
   fields.add("health", health_text(row.health(), paint) +
                            (row.problem().empty() ? "" : ": " + printable(row.problem())));
   if (row.has_members()) {
-    fields.add("members", printable(fmt::format("{}{}{}", with_commas(row.members()),
-                                                row.served_by().empty() ? "" : ", of ",
-                                                fmt::join(row.served_by(), ", "))));
+    fields.add("replicas", printable(fmt::format("{}{}{}", with_commas(row.members()),
+                                                 row.served_by().empty() ? "" : ", of ",
+                                                 fmt::join(row.served_by(), ", "))));
   }
   fields.add("per second", fmt::format("{} calls, {} failures", rate_text(row.calls_per_second()),
                                        rate_text(row.failed_per_second())));
   fields.add(fmt::format("last {} s", reply.coverage().window_s()), figures_text(row.recent()));
   fields.add("error rate", errors_text(row.error_rate(), row.recent().calls()));
   if (row.recent().has_waited()) fields.add("waited", times_text(row.recent().waited()));
-  if (row.recent().has_taken()) fields.add("taken", times_text(row.recent().taken()));
-  fields.add("in all", figures_text(row.total()));
+  if (row.recent().has_taken()) fields.add("latency", times_text(row.recent().taken()));
+  fields.add("total", figures_text(row.total()));
   if (reply.has_jobs()) fields.add("jobs", jobs_text(reply.jobs(), paint));
   return fields.text(paint);
 }
@@ -183,7 +186,7 @@ Table caller_table(const api::ServiceRow& row) {
 }
 
 Table member_table(const api::ShowServiceReply& reply, const Paint& paint) {
-  Table table({"MEMBER", "ROUTER", ">SHARE", ">CALLS", ">FAILED", ">ERRORS", ">HANDLER FAILURES",
+  Table table({"REPLICA", "ROUTER", ">SHARE", ">CALLS", ">FAILED", ">ERRORS", ">HANDLER FAILURES",
                ">ABANDONED", ">OPEN", ">LATENCY", "NOTE"});
   for (const auto& member : reply.members()) {
     const bool has_gone = member.router().empty() && !member.id().empty();
@@ -210,7 +213,7 @@ Table member_table(const api::ShowServiceReply& reply, const Paint& paint) {
 }
 
 Table tool_table(const api::ShowServiceReply& reply) {
-  Table table({"TOOL", ">CALLS/S", ">CALLS", ">FAILED", ">P50", ">P99", ">IN ALL"});
+  Table table({"TOOL", ">CALLS/S", ">CALLS", ">FAILED", ">P50", ">P99", ">TOTAL"});
   for (const auto& tool : reply.tools()) {
     const api::CallFigures& recent = tool.recent();
     table.row({printable(tool.name()), rate_text(tool.calls_per_second()),
@@ -223,14 +226,14 @@ Table tool_table(const api::ShowServiceReply& reply) {
 }
 
 Table error_table(const api::ShowServiceReply& reply) {
-  Table table({"REPORTED", "ERROR", "CODE", "CALLER", "TOOL", "MEMBER", "TRACE", "TEXT"});
+  Table table({"REPORTED", "ERROR", "CODE", "CALLER", "TOOL", "REPLICA", "TRACE", "TEXT"});
   for (const auto& error : reply.errors()) {
-    table.row({time_text(error.time_ns()), words(printable(error.reason())),
+    table.row({time_text(error.time_ns()), failure_name(error.reason()),
                error.code() == 0 ? "" : std::to_string(error.code()), printable(error.caller()),
                printable(error.tool()), printable(error.member()), printable(error.trace_id()),
                printable(error.text())});
   }
-  for (const char* heading : {"CODE", "TOOL", "MEMBER", "TRACE", "TEXT"})
+  for (const char* heading : {"CODE", "TOOL", "REPLICA", "TRACE", "TEXT"})
     table.drop_if_empty(heading);
   return table;
 }

@@ -6,6 +6,7 @@
 
 #include "config/change/join_token.hpp"
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/text_file.hpp"
 
@@ -22,8 +23,8 @@ std::string render_keys(const api::ListKeysReply& r, const Paint& paint) {
   }
   std::string text = table.text(paint);
   if (r.others() > 0) {
-    text += paint.warn(counted(r.others(), "member does not report which keys it has",
-                               "members do not report which keys they have")) +
+    text += paint.warn(counted(r.others(), "node does not report which keys it has",
+                               "nodes do not report which keys they have")) +
             "\n";
   }
   return text;
@@ -53,10 +54,10 @@ std::string render_check(const api::CheckClusterReply& r, const Paint& paint) {
                              counted(r.agents(), "agent"), r.agents() == 1 ? "is" : "are")
                : "no other router is connected, so none knows this router's agents\n";
   for (const auto& note : r.notes())
-    text += printable(note) + "\n";
+    text += reworded(note) + "\n";
   if (r.findings_size() > 0) text += "\n" + counted(r.findings_size(), "finding") + "\n";
   for (const auto& finding : r.findings())
-    text += "  " + paint.warn(printable(finding)) + "\n";
+    text += "  " + paint.warn(reworded(finding)) + "\n";
   return text;
 }
 

@@ -46,12 +46,12 @@ std::string render_nodes(const api::ListNodesReply& r, const Paint& paint) {
   std::string text = table.text(paint);
   text +=
       fmt::format("{} alive, {} suspect, {} dead, {} left; trying to reconnect to {}\n", c.alive(),
-                  c.suspect(), c.dead(), c.left(), counted(c.lost_peers(), "lost member"));
+                  c.suspect(), c.dead(), c.left(), counted(c.lost_peers(), "lost node"));
   if (!c.encrypted()) text += paint.warn("not encrypted") + "\n";
   if (c.health() > 0) {
     text +=
         paint.warn(fmt::format("few recent probes by this router were answered (health {}): other "
-                               "members have failed, or this router or its network is slow",
+                               "nodes have failed, or this router or its network is slow",
                                c.health())) +
         "\n";
   }

@@ -60,8 +60,8 @@ std::string unsealed_text(const api::Tenant& t) {
 }
 
 std::string render_tenants(const api::ListTenantsReply& r, const Paint& paint) {
-  Table table({">TENANT", "NAME", ">AGENTS", ">RATE", ">BURST", "KEY", "SEAL", ">CANNOT SEAL",
-               "MAY ADDRESS"});
+  Table table({">TENANT", "NAME", ">AGENTS", ">RATE", ">BURST", "KEY", "ENCRYPTION",
+               ">CANNOT ENCRYPT", "MAY ADDRESS"});
   std::string keys;
   for (const auto& t : r.tenants()) {
     keys += keys_text(t);
@@ -76,7 +76,8 @@ std::string render_tenants(const api::ListTenantsReply& r, const Paint& paint) {
     return t.seal() != "off" && t.cannot_seal() != 0;
   };
   if (std::ranges::any_of(r.tenants(), has_unsealed))
-    keys += "to see the agents that do not support encryption: sluice agent list --cannot-seal\n";
+    keys +=
+        "to see the agents that do not support encryption: sluice agent list --cannot-encrypt\n";
   return table.text(paint) + (keys.empty() ? "" : "\n") + keys;
 }
 

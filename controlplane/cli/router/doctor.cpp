@@ -19,6 +19,7 @@
 #include "controlplane/cli/router/doctor_host.hpp"
 #include "controlplane/cli/router/doctor_program.hpp"
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 
 namespace sluice::cli {
@@ -207,8 +208,8 @@ std::string render(const Findings& findings, const Paint& paint) {
                         f.severity == Severity::kStops   ? paint.bad(name)
                         : f.severity == Severity::kHarms ? paint.warn(name)
                                                          : paint.faint(name),
-                        printable(f.check), printable(f.message));
-    if (!f.remedy.empty()) text += fmt::format("      {}\n", paint.strong(printable(f.remedy)));
+                        printable(f.check), reworded(f.message));
+    if (!f.remedy.empty()) text += fmt::format("      {}\n", paint.strong(reworded(f.remedy)));
   }
   if (passed == 0 && is_wrong(findings)) return text;
   const bool has_fault = is_wrong(findings) || std::ranges::any_of(findings, health::is_impairment);

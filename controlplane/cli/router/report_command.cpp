@@ -155,7 +155,7 @@ class Reporter {
     const auto& machine = system_.machine();
     const setup::Cards cards =
         setup::list_cards(system_, config::read_taken(machine).value_or(config::Taken()));
-    add("cards", setup::cards_text(cards, Paint()));
+    add("NICs", setup::cards_text(cards, Paint()));
     add(std::string(config::kTakenFile), machine.read(std::string(config::kTakenFile)));
     for (const setup::Card& card : cards) {
       if (!card.pci) continue;
@@ -175,7 +175,7 @@ class Reporter {
           text += fmt::format("IOMMU group {}: {} {}\n", group, other.address, other.driver);
       }
       if (card.link != setup::Link::kUnknown) text += output_of({"ethtool", "--driver", card.name});
-      add("card " + card.name, text);
+      add("NIC " + card.name, text);
     }
     add_program({"ip", "-statistics", "address"});
     for (const char* family : {"-4", "-6"})  // a routing daemon may have added a million

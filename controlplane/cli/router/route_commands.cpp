@@ -3,6 +3,7 @@
 
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "sluice/wire/inet.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -46,7 +47,7 @@ std::string render_route(const api::LookupRouteReply& r, const Paint& paint) {
   if (r.has_adjacency()) fields.add("to", adjacency_text(r.adjacency(), r.udp_port(), paint));
   std::string text = fields.text(paint);
   if (r.members().empty()) return text;
-  Table table({"MEMBER", ">TENANT", ">WEIGHT", "TO"});
+  Table table({"REPLICA", ">TENANT", ">WEIGHT", "TO"});
   for (const auto& m : r.members()) {
     table.row({name_or_id(m.name(), m.id()), std::to_string(m.tenant()), std::to_string(m.weight()),
                adjacency_text(m.adjacency(), m.udp_port(), paint)});
@@ -72,6 +73,14 @@ Outcome route_lookup(Context& c) {
   api::LookupRouteRequest request;
   request.set_what(c.args.text("NAME"));
   const auto reply = c.client.call(request);
+  // An IP address is also a valid name, so the router is asked first.
+  const std::string address = request.what().substr(0, request.what().find('/'));
+  if (!reply && reply.error().code() == ErrorCode::kNotFound && parse_ip(address)) {
+    return fail(ErrorCode::kNotFound,
+                fmt::format("'sluice route lookup' looks up agents and capabilities, but {0} is an "
+                            "IP address; for its route, run: ip route get {0}",
+                            address));
+  }
   const bool found = reply && reply->kind() != api::ROUTE_NONE;
   auto shown = show(c, reply, render_route);
   return shown && !found ? Outcome(kFailed) : shown;

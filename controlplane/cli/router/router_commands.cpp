@@ -8,6 +8,7 @@
 #include "controlplane/cli/router/doctor.hpp"
 #include "controlplane/cli/router/port_text.hpp"
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/progress.hpp"
 #include "sluice/base/clock.hpp"
@@ -22,9 +23,10 @@ std::string link_state(const api::LinkStatus& link, const Paint& paint) {
 }
 
 void add_link(Fields& fields, const api::LinkStatus& link, const Paint& paint) {
-  fields.add("link", fmt::format("{} for {}{}{}", link_state(link, paint),
-                                 duration_text(link.state_since_ns()),
-                                 link.detail().empty() ? "" : ": ", printable(link.detail())));
+  fields.add(
+      "daemon link",
+      fmt::format("{} for {}{}{}", link_state(link, paint), duration_text(link.state_since_ns()),
+                  link.detail().empty() ? "" : ": ", printable(link.detail())));
   if (link.state() == api::LINK_DISCONNECTED) return;
   fields.add(
       "", fmt::format("epoch {}, {} of {} applied, {} waiting, {} refused", link.epoch(),
@@ -173,9 +175,9 @@ std::string render(const api::StatusReply& s, const Findings& problems,
                    const std::vector<std::string>& notices, const Paint& paint) {
   Fields fields;
   for (const auto& p : problems) {
-    const auto text = printable(fmt::format("{}: {}", p.check, p.message));
+    const auto text = reworded(fmt::format("{}: {}", p.check, p.message));
     fields.add("problem", p.severity == Severity::kStops ? paint.bad(text) : paint.warn(text));
-    if (!p.remedy.empty()) fields.add("", printable(p.remedy));
+    if (!p.remedy.empty()) fields.add("", reworded(p.remedy));
   }
   for (const std::string& notice : notices)
     fields.add("notice", paint.warn(printable(notice)));

@@ -8,6 +8,7 @@
 #include "controlplane/cli/router/queue_stats.hpp"
 #include "controlplane/cli/router/rates.hpp"
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/watch.hpp"
 #include "sluice/base/text.hpp"
@@ -174,7 +175,7 @@ std::string drop_table(const api::DropsReply& now, const api::DropsReply* before
         rate = scaled_text(static_cast<double>(d.count() - old) / seconds);
       }
       table.row({printable(p.port()), with_commas(p.messages()), with_commas(d.count()),
-                 printable(d.reason()), printable(d.text()), rate});
+                 printable(d.reason()), reworded(d.text()), rate});
     }
   }
   if (table.empty()) return "nothing was dropped\n";
@@ -190,8 +191,7 @@ std::string drop_table(const api::DropsReply& now, const api::DropsReply* before
   for (const auto& p : now.ports()) {
     for (const auto& d : p.drops()) {
       if (d.remedy().empty() || !told.insert(d.reason()).second) continue;
-      text +=
-          fmt::format("what to do about {}: {}\n", printable(d.reason()), printable(d.remedy()));
+      text += fmt::format("what to do about {}: {}\n", printable(d.reason()), reworded(d.remedy()));
     }
   }
   return text;

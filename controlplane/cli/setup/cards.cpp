@@ -191,7 +191,7 @@ std::string state_of(const Card& card) {
 
 std::string cards_text(const Cards& cards, const Paint& paint) {
   if (cards.empty()) return "this machine has no NIC\n";
-  Table table({"CARD", "PCI ADDRESS", "DRIVER", ">SPEED", "LINK", ">NODE", "STATE"});
+  Table table({"NIC", "PCI ADDRESS", "DRIVER", ">SPEED", "LINK", ">NODE", "STATE"});
   const Card* off = nullptr;
   for (const Card& card : cards) {
     const auto state = printable(state_of(card));

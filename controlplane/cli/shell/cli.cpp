@@ -11,22 +11,13 @@
 
 #include "config/schema/endpoint_hint.hpp"
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/hints.hpp"
 #include "controlplane/cli/shell/help.hpp"
 #include "controlplane/cli/shell/tenant_names.hpp"
 #include "sluice/agent/pass.hpp"
 
 namespace sluice::cli {
-namespace {
 
-int fail_with(const Environment& environment, int status, const std::string& message) {
-  environment.err(fmt::format("sluice: {}\n",
-                              shortened_lines(agent::without_passes(printable_lines(message)))));
-  return status;
-}
-
-// Returns the path of the socket: from --socket, otherwise from the configuration, otherwise the
-// default. Errors in a configuration that was not named with --config are ignored; doctor, setup,
-// report and restore deal with them themselves.
 Result<std::string> socket_of(const Invocation& args, const Environment& environment) {
   if (args.has("socket")) return args.text("socket");
   const bool asked = args.has("config");
@@ -45,6 +36,14 @@ Result<std::string> socket_of(const Invocation& args, const Environment& environ
   // `sluice config` also writes files that are not valid yet, for which no control plane can run.
   if (args.noun == "config") return path + "/api.sock";
   return fail(ErrorCode::kNotFound, config.error().message(), ErrorSource::kConfig);
+}
+
+namespace {
+
+int fail_with(const Environment& environment, int status, const std::string& message) {
+  environment.err(fmt::format("sluice: {}\n",
+                              shortened_lines(agent::without_passes(printable_lines(message)))));
+  return status;
 }
 
 // SLUICE_CONFIG alone, as in the image, also names the agent of `sluice dev`.
@@ -108,8 +107,7 @@ int run(std::span<const std::string> words, const Environment& environment) {
   }
   auto args = parse(words);
   if (!args) {
-    return fail_with(environment, kWrongUsage,
-                     fmt::format("{}\nsee '{}'", args.error().message, args.error().help));
+    return fail_with(environment, kWrongUsage, args.error().text());
   }
   warn_of_addresses(*args, environment);
   add_development_agent(*args, environment);
@@ -120,7 +118,9 @@ int run(std::span<const std::string> words, const Environment& environment) {
   const auto& error = outcome.error();
   const bool usage =
       error.code() == ErrorCode::kInvalidArgument && error.source() == ErrorSource::kLocal;
-  return fail_with(environment, usage ? kWrongUsage : kFailed, error.message());
+  const std::string hint = failure_hint(*args, error);
+  return fail_with(environment, usage ? kWrongUsage : kFailed,
+                   hint.empty() ? error.message() : error.message() + '\n' + hint);
 }
 
 int write_all(int fd, std::string_view text) {

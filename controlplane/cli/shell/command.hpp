@@ -25,6 +25,8 @@ enum class Kind : std::uint8_t {
   kAddress,      // name, pattern or expression
   kService,      // a name in `service list`
   kDestination,  // a target or an address
+  kCallee,       // the same, which the library checks
+  kPattern,      // a capability, a pattern or the start of a name, which the router checks
   kPolicy,       // turn, hash, least, range
   kPreference,   // any, local, zone
   kSeal,         // off, offered, required
@@ -33,6 +35,7 @@ enum class Kind : std::uint8_t {
   kPeer,         // name of a peer
   kNode,         // name of a member of the cluster
   kTenant,       // 0 to 65535
+  kTenantName,   // of a tenant that need not exist
   kEndpoint,     // address, UDP port optional
   kRouter,       // address with UDP port
   kAnyRouter,    // the same, or the path of a port for programs on the router's host

@@ -57,6 +57,11 @@ inline std::unexpected<Error> wrong_usage(std::string message) {
   return fail(ErrorCode::kInvalidArgument, std::move(message));
 }
 
+// Returns the path of the socket: from --socket, otherwise from the configuration, otherwise the
+// default. Errors in a configuration that was not named with --config are ignored; doctor, setup,
+// report and restore deal with them themselves.
+Result<std::string> socket_of(const Invocation& args, const Environment& environment);
+
 // Returns the word for a reachability: "up" in green, "down" in red, others in yellow.
 std::string reach_text(api::Reachability reachability, const Paint& paint);
 

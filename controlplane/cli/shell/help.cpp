@@ -7,6 +7,8 @@
 #include <vector>
 
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/guide.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/wrap.hpp"
 
@@ -26,15 +28,32 @@ std::string options_text(std::string_view title, std::span<const Option> options
                          std::size_t columns) {
   std::vector<Definition> list;
   for (const auto& option : options)
-    list.push_back({heading_of(option), std::string(option.help)});
+    list.push_back({heading_of(option), description_of(option)});
   return help_section(title, list, columns);
+}
+
+std::string legend_section(const Command& command, std::size_t columns) {
+  std::vector<Definition> list;
+  for (const Term& term : legend_of(name_of(command)))
+    list.push_back({std::string(term.names), std::string(term.meaning)});
+  return help_section("Output", list, columns);
+}
+
+std::string examples_section(std::string_view title, std::string_view topic, std::size_t columns) {
+  std::string text;
+  for (const Example& example : examples_of(topic)) {
+    text += wrap_text(example.purpose, columns, "  # ");
+    for (const auto line : list_items(example.lines, "\n"))
+      text += wrap_text(line, columns, line.starts_with(' ') ? "    " : "  ");
+  }
+  return text.empty() ? text : fmt::format("\n{}:\n{}", title, text);
 }
 
 std::string commands_section(std::string_view noun, std::size_t columns) {
   std::vector<Definition> list;
   for (const auto& command : commands()) {
     const bool wanted = !command.hidden && (noun.empty() || command.noun == noun);
-    if (wanted) list.push_back({name_of(command), std::string(command.help)});
+    if (wanted) list.push_back({name_of(command), description_of(command)});
   }
   return help_section("Commands", list, columns);
 }
@@ -62,7 +81,7 @@ std::string help_of_all(std::size_t columns) {
 
 std::string help_of_noun(std::string_view noun, std::size_t columns) {
   return usage_line(fmt::format("{} COMMAND [arguments] [options]", noun), columns) +
-         commands_section(noun, columns) + '\n' +
+         commands_section(noun, columns) + examples_section("Related tasks", noun, columns) + '\n' +
          wrap_text(fmt::format("Run 'sluice help {} COMMAND' for details.", noun), columns);
 }
 
@@ -75,10 +94,12 @@ std::string help_of(const Command& command, std::size_t columns) {
   std::ranges::copy_if(global_options(), std::back_inserter(others), [&](const Option& option) {
     return std::ranges::find(command.options, option.name, &Option::name) == command.options.end();
   });
-  return usage_line(synopsis(command), columns) + '\n' + wrap_text(command.help, columns) +
+  return usage_line(synopsis(command), columns) + '\n' +
+         wrap_text(description_of(command), columns) +
          help_section("Arguments", parameters, columns) +
          options_text("Options", command.options, columns) +
-         options_text("Options of all commands", others, columns);
+         options_text("Options of all commands", others, columns) +
+         legend_section(command, columns) + examples_section("Examples", name_of(command), columns);
 }
 
 }  // namespace
@@ -93,6 +114,17 @@ std::string heading_of(const Option& option) {
     text += " (required)";
   }
   return text;
+}
+
+std::string description_of(const Option& option) {
+  const auto alias = alias_of(option.name);
+  return fmt::format("{}{}{}", option.help, alias.empty() ? "" : "; alias: --", alias);
+}
+
+std::string description_of(const Command& command) {
+  const auto alias = alias_of(command.verb);
+  return alias.empty() ? std::string(command.help)
+                       : fmt::format("{}; alias: {} {}", command.help, command.noun, alias);
 }
 
 std::string synopsis(const Command& command) {
@@ -111,9 +143,7 @@ Outcome show_help(Context& c) {
   std::vector<std::string> line = {"--help", "--"};
   std::ranges::copy(c.args.all("COMMAND"), std::back_inserter(line));
   const auto args = parse(line);
-  if (!args) {
-    return wrong_usage(fmt::format("{}\nsee '{}'", args.error().message, args.error().help));
-  }
+  if (!args) return wrong_usage(args.error().text());
   const std::size_t columns = c.environment.columns;
   c.print(c.args.has("all") && args->noun.empty() ? help_of_all(columns)
                                                   : help_for(*args, columns));

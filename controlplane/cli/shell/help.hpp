@@ -14,5 +14,8 @@ std::string help_for(const Invocation& args, std::size_t columns);
 std::string synopsis(const Command& command);
 // Returns the heading of an option, such as "--count N (default 5)".
 std::string heading_of(const Option& option);
+// Both return the help text, followed by the alias if there is one.
+std::string description_of(const Option& option);
+std::string description_of(const Command& command);
 
 }  // namespace sluice::cli

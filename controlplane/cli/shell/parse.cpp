@@ -4,11 +4,17 @@
 
 #include <algorithm>
 
+#include "controlplane/cli/shell/guide/hints.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/text.hpp"
 #include "controlplane/cli/shell/values.hpp"
 
 namespace sluice::cli {
 namespace {
+
+bool is_spelling_of(std::string_view name, std::string_view word) noexcept {
+  return word == name || (!word.empty() && word == alias_of(name));
+}
 
 class Parser {
  public:
@@ -27,7 +33,8 @@ class Parser {
       }
     }
     if (error_.empty()) complete();
-    if (!error_.empty()) return std::unexpected(UsageError{printable(error_), help_command()});
+    if (!error_.empty())
+      return std::unexpected(UsageError{printable(error_), help_command(), printable_lines(hint_)});
     return std::move(result_);
   }
 
@@ -44,6 +51,8 @@ class Parser {
     if (position_ == parameters.size()) {
       error_ =
           fmt::format("'{}' is one argument too many for '{}'", word, name_of(*result_.command));
+      if (result_.command->verb.empty()) hint_ = command_hint(result_.noun, second_word_);
+      if (hint_.empty()) hint_ = argument_hint(*result_.command, word);
       return;
     }
     const auto& parameter = parameters[position_++];
@@ -53,9 +62,11 @@ class Parser {
   }
 
   void noun(std::string_view word) {
+    if (!next_word().starts_with('-')) second_word_ = next_word();
     if (!is_noun(word) && find_command(word, {}) == nullptr) {
-      const auto known = nouns();
-      error_ = fmt::format("there is no command '{}'{}", word, did_you_mean(word, known));
+      hint_ = command_hint(word, second_word_);
+      error_ = fmt::format("there is no command '{}'{}", word,
+                           hint_.empty() ? did_you_mean(word, nouns()) : "");
       return;
     }
     result_.noun = word;
@@ -66,8 +77,13 @@ class Parser {
     result_.command = find_command(result_.noun, word);
     if (result_.command != nullptr) return;
     const auto known = verbs(result_.noun);
+    hint_ = command_hint(result_.noun, word);
+    const std::string similar = hint_.empty() ? did_you_mean(word, known) : "";
+    // The word may be a name that lacks its verb, as in "port agents".
+    const Command* show = find_command(result_.noun, "show");
+    if (hint_.empty() && similar.empty() && show != nullptr) hint_ = example_hint(*show);
     error_ = fmt::format("'{}' has no command '{}', only {}{}", result_.noun, word,
-                         fmt::join(known, ", "), did_you_mean(word, known));
+                         fmt::join(known, ", "), similar);
   }
 
   void option(std::string_view word) {
@@ -81,7 +97,8 @@ class Parser {
     const auto name = word.substr(0, equals);
     const Option* known =
         name.starts_with("--") ? find_option(result_.command, name.substr(2)) : nullptr;
-    if (known == nullptr) return unknown_option(name);
+    if (known == nullptr)
+      return unknown_option(name, joined ? word.substr(equals + 1) : next_word());
     if (known->form == Form::kFlag) {
       if (joined) {
         error_ = fmt::format("{} takes no value", name);
@@ -96,12 +113,13 @@ class Parser {
            name);
     } else if (at_ == words_.size()) {
       error_ = fmt::format("{} needs a value, {}", name, known->value);
+      explain(name);
     } else {
       keep(known->name, known->kind, words_[at_++], name);
     }
   }
 
-  void unknown_option(std::string_view name) {
+  void unknown_option(std::string_view name, std::string_view value) {
     std::vector<std::string> known;
     if (result_.command != nullptr) {
       for (const auto& option : result_.command->options)
@@ -111,19 +129,35 @@ class Parser {
       known.push_back("--" + std::string(option.name));
     known.emplace_back("--help");
     const std::vector<std::string_view> views(known.begin(), known.end());
+    const std::string meant = option_meant(result_.command, name, value);
+    const std::string similar =
+        meant.empty() ? did_you_mean(name, views) : fmt::format(". Did you mean '{}'?", meant);
+    if (similar.empty()) hint_ = option_hint(result_.command, name);
+    if (!meant.empty()) explain(meant);
     error_ = fmt::format("there is no option '{}'{}{}", name,
                          result_.command != nullptr ? " for '" + name_of(*result_.command) + "'"
                                                     : " before the command",
-                         did_you_mean(name, views));
+                         similar);
+  }
+
+  std::string_view next_word() const {
+    return at_ < words_.size() ? std::string_view(words_[at_]) : std::string_view();
+  }
+
+  void explain(std::string_view shown) {
+    if (result_.command != nullptr) hint_ = value_hint(*result_.command, shown, error_);
   }
 
   bool is_good(Kind kind, std::string_view value, std::string_view shown) {
     const auto ok = check_value(kind, value);
-    if (!ok) error_ = fmt::format("{}: {}", shown, ok.error().message());
-    return ok.has_value();
+    if (ok) return true;
+    error_ = fmt::format("{}: {}", shown, ok.error().message());
+    explain(shown);
+    return false;
   }
 
   void keep(std::string_view name, Kind kind, std::string_view value, std::string_view shown) {
+    value = without_at_sign(kind, value);
     if (!is_good(kind, value, shown)) return;
     auto& values = result_.values[name];
     const Option* option = find_option(result_.command, name);
@@ -150,6 +184,7 @@ class Parser {
     for (const auto& parameter : result_.command->parameters.subspan(position_)) {
       if (parameter.optional) continue;
       error_ = fmt::format("{} is missing: {}", parameter.name, parameter.help);
+      explain(parameter.name);
       return;
     }
     for (const auto& option : result_.command->options) {
@@ -158,6 +193,7 @@ class Parser {
       if (is_required && !result_.has(option.name)) {
         error_ =
             fmt::format("option --{} {} is required: {}", option.name, option.value, option.help);
+        explain(fmt::format("--{}", option.name));
         return;
       }
     }
@@ -175,13 +211,19 @@ class Parser {
   std::size_t position_ = 0;
   bool only_parameters_ = false;
   Invocation result_;
+  std::string_view second_word_;  // the word after the noun, unless that is an option
   std::string error_;
+  std::string hint_;
 };
 
 }  // namespace
 
 std::expected<Invocation, UsageError> parse(std::span<const std::string> words) {
   return Parser(words).run();
+}
+
+std::string UsageError::text() const {
+  return fmt::format("{}\n{}{}see '{}'", message, hint, hint.empty() ? "" : "\n", help);
 }
 
 std::string Invocation::text(std::string_view name) const {
@@ -208,7 +250,8 @@ std::chrono::nanoseconds Invocation::duration(std::string_view name) const {
 
 const Option* find_option(const Command* command, std::string_view name) noexcept {
   const auto in = [&](std::span<const Option> options) -> const Option* {
-    const auto found = std::ranges::find(options, name, &Option::name);
+    const auto found = std::ranges::find_if(
+        options, [&](const Option& option) { return is_spelling_of(option.name, name); });
     return found == options.end() ? nullptr : &*found;
   };
   const Option* own = command == nullptr ? nullptr : in(command->options);
@@ -227,7 +270,7 @@ std::string long_form(const Command* command, std::string_view word) {
 
 const Command* find_command(std::string_view noun, std::string_view verb) noexcept {
   for (const auto& command : commands()) {
-    if (command.noun == noun && command.verb == verb) return &command;
+    if (command.noun == noun && is_spelling_of(command.verb, verb)) return &command;
   }
   return nullptr;
 }

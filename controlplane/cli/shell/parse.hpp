@@ -34,11 +34,14 @@ class Invocation {
 struct UsageError {
   std::string message;
   std::string help;  // "sluice agent list --help"
+  std::string hint;  // lines that lead to the right command; may be empty
+
+  std::string text() const;
 };
 
 std::expected<Invocation, UsageError> parse(std::span<const std::string> words);
 
-// Returns the option with this name: the command's own, else the global one, else null.
+// Returns the option with this name or alias: the command's own, else the global one, else null.
 const Option* find_option(const Command* command, std::string_view name) noexcept;
 // Returns the long form of a short option such as -w or -c10. Other words are returned unchanged.
 std::string long_form(const Command* command, std::string_view word);

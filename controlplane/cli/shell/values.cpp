@@ -191,6 +191,13 @@ std::span<const std::string_view> choices(Kind kind) noexcept {
   return {};
 }
 
+std::string_view without_at_sign(Kind kind, std::string_view text) noexcept {
+  const bool is_optional = kind == Kind::kCapability || kind == Kind::kAddress ||
+                           kind == Kind::kTarget || kind == Kind::kPattern;
+  if (is_optional && text.size() > 1 && text.starts_with('@')) text.remove_prefix(1);
+  return text;
+}
+
 Status check_value(Kind kind, std::string_view text) {
   // An empty value, for example of `--token "$(ssh ...)"` when ssh failed, must not count as an
   // option that was not given.
@@ -259,6 +266,9 @@ Status check_value(Kind kind, std::string_view text) {
       return one_of(text, choices(kind));
     case Kind::kText:
     case Kind::kAnyText:
+    case Kind::kCallee:
+    case Kind::kPattern:
+    case Kind::kTenantName:
     case Kind::kNode:
     case Kind::kService:
     case Kind::kFile:

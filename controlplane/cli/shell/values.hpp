@@ -12,6 +12,8 @@
 
 namespace sluice::cli {
 
+// Returns "echo" for "@echo" if this kind of value needs no @ to mark a capability.
+std::string_view without_at_sign(Kind kind, std::string_view text) noexcept;
 // Checks that `text` is a value of this kind; if not, the Error says what is expected.
 Status check_value(Kind kind, std::string_view text);
 

@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/values.hpp"
 #include "controlplane/store/estimator.hpp"
@@ -167,7 +168,7 @@ std::string render_items(const Plan& plan, const Paint& paint) {
     for (const auto& item : plan.estimate.items) {
       if (item.place != place) continue;
       table.row({std::string(to_string(place)), std::string(item.name), bytes_text(item.bytes),
-                 std::string(item.why)});
+                 reworded(item.why)});
     }
     table.row({std::string(to_string(place)), "total", bytes_text(plan.estimate.total(place)), ""});
   }

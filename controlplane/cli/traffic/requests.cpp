@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "controlplane/cli/shell/values.hpp"
 #include "sluice/base/text_file.hpp"
 #include "sluice/base/utf8.hpp"
 
@@ -31,6 +32,15 @@ Result<std::string> request_data(const Context& c) {
   std::string text = c.args.text("data");
   if (c.args.has("data") && !text.starts_with('@')) return text;
   return read_data(c.args.has("data") ? text.substr(1) : "-", SLUICE_MAX_MESSAGE_BYTES);
+}
+
+Result<std::string> message_data(const Context& c) {
+  if (!c.args.has("data")) return c.args.text("text");
+  if (c.args.has("text")) return wrong_usage("specify either --data or --text");
+  auto data = request_data(c);
+  if (data && !c.args.has("size") && !check_value(Kind::kSize, std::to_string(data->size())))
+    return wrong_usage("--data does not fit into one datagram; 'sluice ask' sends larger payloads");
+  return data;
 }
 
 std::uint32_t option_ms(const Context& c, std::string_view option) {

@@ -1,4 +1,4 @@
-// What `ask` and `job` share: the agent, the payload of a request, and the output of a reply or an
+// What the commands that send share: the agent, the payload, and the output of a reply or an
 // error. One thread.
 #pragma once
 
@@ -22,6 +22,8 @@ std::unexpected<Error> call_error(const sluice_error& error);
 
 // Returns the text of --data, the content of a file ("@FILE"), or standard input.
 Result<std::string> request_data(const Context& c);
+// Returns the payload of a single datagram, from --data or --text; empty if neither is given.
+Result<std::string> message_data(const Context& c);
 std::uint32_t option_ms(const Context& c, std::string_view option);
 
 // Only a pipe or a file gets the exact bytes.

@@ -3,6 +3,7 @@
 
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/traffic/participant.hpp"
+#include "controlplane/cli/traffic/requests.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 #include "sluice/base/record.hpp"
 #include "sluice/base/text_file.hpp"
@@ -20,8 +21,8 @@ Result<Record> read_record(const Context& c) {
 }
 
 // Sends a message to each agent that the record concerns, and returns these agents.
-Result<agent::Affected> publish(const Context& c, Participant& me, const Record& record) {
-  const std::string text = c.args.text("text");
+Result<agent::Affected> publish(const Context& c, Participant& me, const Record& record,
+                                const std::string& text) {
   const std::uint64_t end_ns =
       monotonic_ns() + static_cast<std::uint64_t>(c.args.duration("timeout").count());
   auto selectors = record.selectors();
@@ -103,9 +104,11 @@ Outcome selector_affected(Context& c) {
 Outcome selector_publish(Context& c) {
   const auto record = read_record(c);
   if (!record) return std::unexpected(record.error());
+  const auto data = message_data(c);
+  if (!data) return std::unexpected(data.error());
   auto me = Participant::create(c, Participant::Role::kSends);
   if (!me) return std::unexpected(me.error());
-  const auto found = publish(c, **me, *record);
+  const auto found = publish(c, **me, *record, *data);
   if (!found) return std::unexpected(found.error());
   if (c.json) {
     JsonWriter json;

@@ -5,6 +5,7 @@
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/values.hpp"
 #include "controlplane/cli/traffic/participant.hpp"
+#include "controlplane/cli/traffic/requests.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 #include "sluice/loadtest/pacer.hpp"
 
@@ -19,11 +20,11 @@ constexpr std::chrono::nanoseconds kNoticeWait =
 
 class Sender {
  public:
-  Sender(Context& c, Participant& agent, const Destination& to, std::uint8_t lifetime)
+  Sender(Context& c, Participant& agent, const Destination& to, std::uint8_t lifetime,
+         std::string_view text)
       : c_(c), agent_(agent), to_(to), count_(c.args.number("count")) {
-    const std::string text = c.args.text("text");
-    payload_.resize(c.args.has("size") || !c.args.has("text") ? c.args.number("size")
-                                                              : text.size());
+    const bool has_text = c.args.has("data") || c.args.has("text");
+    payload_.resize(c.args.has("size") || !has_text ? c.args.number("size") : text.size());
     std::copy_n(reinterpret_cast<const std::byte*>(text.data()),
                 std::min(text.size(), payload_.size()), payload_.begin());
     model_ = agent.message_to(to.id);
@@ -100,8 +101,9 @@ class Sender {
         c_.print(c_.paint.bad(fmt::format("{}: {}\n", counted(errors_, "error"), last_error_)));
       }
       if (undelivered != 0) {
-        c_.print(c_.paint.bad(fmt::format("{} failed: {}\n", counted(undelivered, "sealed message"),
-                                          printable(agent_.sealed().last_error))));
+        c_.print(
+            c_.paint.bad(fmt::format("{} failed: {}\n", counted(undelivered, "encrypted message"),
+                                     printable(agent_.sealed().last_error))));
       } else if ((model_.flags & message_flag::kNotify) != 0) {
         c_.print("notices of undelivered messages: " + notices_text(notices_) + "\n");
         for (const auto& [reason, count] : notices_)
@@ -238,6 +240,8 @@ Outcome send(Context& c) {
   const auto lifetime = lifetime_code(c.args.duration("lifetime"));
   if (!lifetime) return std::unexpected(lifetime.error());
   if (c.args.number("tag") > 65535) return wrong_usage("--tag must not exceed 65535");
+  const auto data = message_data(c);
+  if (!data) return std::unexpected(data.error());
   auto me = Participant::create(c, Participant::Role::kSends);
   if (!me) return std::unexpected(me.error());
   if (c.args.has("trace") && (*me)->must_seal()) {
@@ -247,7 +251,7 @@ Outcome send(Context& c) {
   }
   if (auto ok = (*me)->prepare(*to); !ok) return std::unexpected(ok.error());
   StopSignal stop;
-  Sender sender(c, **me, *to, *lifetime);
+  Sender sender(c, **me, *to, *lifetime, *data);
   if (auto ok = sender.run(stop); !ok) return std::unexpected(ok.error());
   return sender.report();
 }

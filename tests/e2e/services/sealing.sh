@@ -137,7 +137,7 @@ check "sluice ping works" in_host h1 "$sluice" ping "$member" --file "$work/clie
 as_client() { in_host h1 "$sluice" "$@" --file "$work/client.agent"; }
 check "so does sluice send" as_client send '@echo' --all-members --text sent-post
 for n in 1 2; do check "whose message arrives at member $n" wait_for logged "member$n" 'got sent-post'; done
-check "and which says if it does not" refused '1 sealed message failed' as_client send @nobody --lifetime 0.2
+check "and which says if it does not" refused '1 encrypted message failed' as_client send @nobody --lifetime 0.2
 pass_for ear 2 --tenant 1 --offer ear --want order
 start_in h2 ear "$sluice" listen --file "$work/ear.agent" --capability ear --want order=7 --show --count 302
 wait_for logged ear listening

@@ -102,7 +102,7 @@ print(f"pass: sluice-pass1.{digits(claims)}.{digits(secret)}\nrouters: 10.77.2.1
 PY
 start_in h2 old "$sluice" answer old --file "$work/old.agent"
 check "a program is warned before its pass ends" wait_for logged old 'warning: pass 3132333435363738 .* expires at'
-check "so is the operator" says 'pass 3132333435363738 of acme/prod/old ends at' \
+check "so is the operator" says 'pass 3132333435363738 of acme/prod/old expires at' \
   ask --config "$work/r.yaml" doctor --timeout 60
 becomes "and the monitoring" 1 metric sluice_registry_ending_pass_agents
 

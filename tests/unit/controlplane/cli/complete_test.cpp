@@ -55,6 +55,25 @@ TEST_F(Complete, NamesTheRouterKnows) {
   EXPECT_EQ(at("sluice --socket /nowhere port show "), "");  // that router does not answer
 }
 
+TEST_F(Complete, Capabilities) {
+  for (const std::string command : {"ask", "send", "ping", "answer", "job submit", "job pause",
+                                    "job list --to", "capability show", "agent resolve",
+                                    "route lookup", "trace --destination", "pass create --offer"})
+    EXPECT_EQ(at("sluice " + command + " @t"), "@translate\n") << command;
+  EXPECT_EQ(at("sluice agent list --capability t"), "translate\n");
+  EXPECT_EQ(at("sluice capability replicas t"), "translate\n");
+  EXPECT_EQ(at("sluice service show @f"), "@files\n");
+  EXPECT_EQ(at("sluice ask a"), "acme/prod/translate/7\n");
+  EXPECT_EQ(at("sluice ask t"), "") << "a destination needs its @";
+}
+
+TEST_F(Complete, PortsAndTenantsInAnyPosition) {
+  EXPECT_EQ(at("sluice stats --watch --port "), "agents\n");
+  EXPECT_EQ(at("sluice setup --jobs --tenant r"), "research\n");
+  EXPECT_EQ(at("sluice job list --tenant 1"), "1\n");
+  EXPECT_EQ(at("sluice --config /nowhere port show "), "");
+}
+
 TEST_F(Complete, ColonsBreakWordsInBash) {
   router_.state().pages[0].mutable_agents(0)->set_name("acme/prod/a:b/7");
   EXPECT_EQ(at("sluice agent show acme/prod/a:"), "b/7\n");

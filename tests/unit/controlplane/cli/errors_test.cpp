@@ -136,7 +136,10 @@ TEST_F(Errors, WrongUsageEndsWithStatusTwoAndPointsToHelp) {
   const auto ran = run_words({"agent", "show"});
   EXPECT_EQ(ran.status, kWrongUsage);
   EXPECT_EQ(ran.err,
-            "sluice: AGENT is missing: name or id of the agent\nsee 'sluice agent show --help'\n");
+            "sluice: AGENT is missing: name or id of the agent\n"
+            "'sluice agent list' shows the agents' full names, and 'sluice agent resolve @NAME' "
+            "those of a capability's replicas\n"
+            "example: sluice agent show acme/prod/orders/1\nsee 'sluice agent show --help'\n");
   EXPECT_EQ(run_words({}).status, kWrongUsage);
   EXPECT_NE(run_words({}).err.find("usage: sluice COMMAND"), std::string::npos);
 }

@@ -203,6 +203,17 @@ TEST_F(Traffic, ListenShowsMessages) {
   EXPECT_NE(heard.out.find("class 3 tag 9, 6 bytes: hello?\n"), std::string::npos) << heard.out;
 }
 
+TEST_F(Traffic, DataCanNameAFileAndTextCannot) {
+  Ran heard;
+  std::thread listener = start_listener(
+      {"listen", "--count", "3", "--timeout", "20", "--show", "--capability", "@greet"}, heard);
+  for (const char* payload : {"--data=hello", "--data=@/dev/null", "--text=@ann"})
+    EXPECT_EQ(run_real(words({"send", "@greet", payload}, "t/t/out/1")).status, kDone) << payload;
+  listener.join();
+  for (const char* line : {", 5 bytes: hello\n", ", 0 bytes", ", 4 bytes: @ann\n"})
+    EXPECT_TRUE(heard.out.contains(line)) << heard.out;
+}
+
 TEST_F(Traffic, SendTakesAnExpressionAsCapability) {
   Ran heard;
   std::thread listener =

@@ -31,7 +31,7 @@ TEST_F(SetupRefusals, TheListSaysWhatEachCardDoes) {
   system_.addresses["eth0"] = {"192.0.2.7"};
   ASSERT_EQ(set_up(wishes_), "");
   EXPECT_EQ(cards_text(list_cards(system_, taken()), Paint()),
-            R"(CARD          PCI ADDRESS   DRIVER           SPEED  LINK  NODE  STATE
+            R"(NIC           PCI ADDRESS   DRIVER           SPEED  LINK  NODE  STATE
 eth0          0000:01:00.0  virtio-pci   25 Gbit/s  up       -  has the address 192.0.2.7
 eth1          0000:02:00.0  vfio-pci             -  -        1  the router has it
 eth2          0000:03:00.0  r8169       2.5 Gbit/s  up       0  has no driver in DPDK
