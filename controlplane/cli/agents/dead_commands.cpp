@@ -172,7 +172,7 @@ Outcome dead_show(Context& c) {
   }
   const api::ShowDeadLetterReply& r = *reply;
   JsonWriter json;
-  json.begin_object().fields(r.letter()).member("reason_text", reworded(r.reason_text()));
+  json.begin_object().fields(r.letter()).member("reason_text", r.reason_text());
   json.member("sender", r.sender()).member("port", r.port()).member("sent_ns", r.sent_ns());
   json.member("lifetime_ns", r.lifetime_ns()).member("sequence", r.sequence());
   json.member("message_type", r.message_type()).member("traffic_class", r.traffic_class());
