@@ -5,6 +5,7 @@
 #include <string_view>
 
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/store_stream.hpp"
 #include "controlplane/cli/shell/values.hpp"
@@ -83,12 +84,13 @@ std::string render_letter(const api::ShowDeadLetterReply& r, const Paint& paint)
   const api::DeadLetter& letter = r.letter();
   Fields fields;
   fields.add("number", std::to_string(letter.number()));
-  fields.add("undelivered", fmt::format("{}: {}", time_text(letter.died_ns()), r.reason_text()));
+  fields.add("undelivered",
+             fmt::format("{}: {}", time_text(letter.died_ns()), reworded(r.reason_text())));
   fields.add("sent", time_text(r.sent_ns()));
   fields.add("from",
              fmt::format("{} at {}, port {}", name_or_id(letter.source_name(), letter.source()),
                          r.sender(), printable(r.port())));
-  fields.add("to", destination_of(letter) + (r.all_members() ? ", all members" : ""));
+  fields.add("to", destination_of(letter) + (r.all_members() ? ", all replicas" : ""));
   fields.add("tenant", std::to_string(letter.tenant()));
   fields.add("sequence", std::to_string(r.sequence()));
   fields.add("type", std::to_string(r.message_type()));
