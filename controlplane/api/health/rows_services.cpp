@@ -246,7 +246,7 @@ constexpr Row kRows[] = {
     {"users_pass_expires", Severity::kHarms, {"SluiceUsersPassExpires", "10m"},
      "The gateway's pass for users is in the last fifth of its lifetime and expires within 14 days",
      "run `sluice pass renew FILE` on gateway.sign-in.pass-file", each_gateway<users_pass_expires>},
-    {"gateway_pass_expired", Severity::kHarms, {"SluiceGatewayPassExpired", "1m"},
+    {"gateway_pass_expired", Severity::kNote, {"SluiceGatewayPassExpired", "1m"},
      "The gateway has rejected an expired pass in the last 5 minutes",
      "the gateway logs the pass with event=pass_expired; renew it with `sluice pass renew FILE`",
      each_gateway<gateway_pass_expired>},
