@@ -103,8 +103,8 @@ class NdjsonBody final : public RawBody {
 // documents gets line breaks between them.
 class JsonStreamBody final : public RawBody {
  public:
-  JsonStreamBody(Exchange& exchange, const Part& first)
-      : RawBody(exchange, first, kBytes),
+  JsonStreamBody(Exchange& exchange, const Part& first, std::string_view type)
+      : RawBody(exchange, first, type),
         is_series_(is_json_value(first.data)),
         deadline_(exchange.clock(), [this] { flush(); }) {
     deadline_.after(is_series_ ? kWaitForEndNs : kWaitForRestNs);
@@ -157,16 +157,21 @@ class JsonStreamBody final : public RawBody {
   Timer deadline_;
 };
 
-std::unique_ptr<ReplyBody> choose(Exchange& exchange, const Part& first) {
+std::unique_ptr<ReplyBody> choose(Exchange& exchange, const Part& first, bool is_stored) {
   const HttpRequest& request = exchange.request();
   if (request.accepts(kNdjson) && !(first.is_last && request.accepts(kJson)) &&
       find_bad_utf8(first.data) == first.data.size())
     return std::make_unique<NdjsonBody>(exchange, first);
   const bool expects_json = is_of_type(request.header("content-type").value_or(""), kJson);
+  // The start of a live stream cannot prove its type, so a client that accepts only JSON decides.
+  const std::string_view accept = request.header("accept").value_or("");
+  const bool is_declared = expects_json && !first.is_last && !is_stored && !accept.contains(',') &&
+                           request.accepts(kJson);
+  const std::string_view type = is_declared ? kJson : kBytes;
   if (expects_json && !first.is_last && starts_container(first.data) && !request.accepts(kBytes))
-    return std::make_unique<JsonStreamBody>(exchange, first);
+    return std::make_unique<JsonStreamBody>(exchange, first, type);
   const bool is_json = expects_json && first.is_last && is_json_value(first.data);
-  return std::make_unique<RawBody>(exchange, first, is_json ? kJson : kBytes);
+  return std::make_unique<RawBody>(exchange, first, is_json ? kJson : type);
 }
 
 }  // namespace
@@ -174,7 +179,7 @@ std::unique_ptr<ReplyBody> choose(Exchange& exchange, const Part& first) {
 
 std::unique_ptr<ReplyBody> ReplyBody::create(Exchange& exchange, const Part& first,
                                              bool is_stored) {
-  auto body = reply_body::choose(exchange, first);
+  auto body = reply_body::choose(exchange, first, is_stored);
   body->is_stored_ = is_stored;
   return body;
 }

@@ -38,6 +38,14 @@ TEST(HttpReplyBody, OnlyJsonIsLabelledAsJson) {
   EXPECT_EQ(response_to({"[", "oops", ""}), "octet-stream [oops");
 }
 
+TEST(HttpReplyBody, AClientThatAcceptsOnlyJsonGetsThatLabelOnAStream) {
+  EXPECT_EQ(response_to({"\n", "{}"}, "application/json"), "json \n{}");
+  EXPECT_EQ(response_to({"\"a", "b\""}, "application/json"), "json \"ab\"");
+  EXPECT_EQ(response_to({"{}", "{}"}, "application/json"), "json {}\n{}");
+  EXPECT_EQ(response_to({"a", "b"}, "application/json, */*"), "octet-stream ab");
+  EXPECT_EQ(response_to({"ab"}, "application/json"), "octet-stream ab");
+}
+
 TEST(HttpReplyBody, ALongDocumentKeepsItsLabel) {
   const std::string start = R"({"a\"]":[true,-1e3,")" + std::string(300'000, 'x');
   EXPECT_TRUE(response_to({start, "\"]}", "\n"}) == "json " + start + "\"]}\n");
