@@ -110,6 +110,10 @@ struct GatewayKey {
   bool is_live = false;  // a change needs only SIGHUP
 };
 std::vector<GatewayKey> gateway_keys(const Gateway& gateway);
+// Returns the changed keys that a running gateway cannot apply on reload.
+std::vector<std::string> gateway_restart_keys(const Gateway& before, const Gateway& after);
+// Returns a warning for each valid setting that is probably a mistake.
+std::vector<std::string> gateway_warnings(const Gateway& gateway);
 
 // Returns the text with these keys set, or removed if they have no value. Comments stay. Fails
 // unless the result is a valid configuration.

@@ -1,12 +1,12 @@
-// Reads, shows and changes gateway.yaml.
+// Reads, checks and compares gateway.yaml.
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <filesystem>
 
-#include "config/change/edit.hpp"
-#include "config/change/rewrite.hpp"
 #include "config/gateway.hpp"
+#include "config/load/reader.hpp"
+#include "config/load/shorthand.hpp"
 #include "config/os/read_file.hpp"
 #include "config/schema/keys.hpp"
 #include "config/schema/table_gateway.hpp"
@@ -28,11 +28,6 @@ void each_key(S& section, const Keys& keys, const Visit& visit, const std::strin
     }
   };
   std::apply([&](const auto&... all) { (entry(all), ...); }, keys);
-}
-
-// Empty for a key of `gateway` itself.
-std::string section_of(const std::string& name) {
-  return name.contains('.') ? name.substr(0, name.find('.')) : std::string();
 }
 
 // Returns what follows the host and port, or nothing if the text is no plain URL.
@@ -147,63 +142,6 @@ Status outcome_of(Report& report) {
   return result ? Status() : std::unexpected(result.error());
 }
 
-// Returns the value for a key, in the form in which the file has it.
-Result<Value> value_of(const std::string& name, const std::string& text) {
-  Report report{"the new value"};
-  Value value;
-  Gateway scratch;
-  each_key(scratch, kGatewayKeys, [&]<class T>(const std::string& key, const Rule& rule, T& out) {
-    if (key != name) return;
-    Node node{.kind = Node::Kind::kScalar, .text = text};
-    if constexpr (std::is_same_v<T, std::vector<std::string>>) {
-      node = {.kind = Node::Kind::kList};
-      for (std::size_t at = 0; at < text.size();) {
-        const std::size_t end = std::min(text.find(',', at), text.size());
-        node.children.push_back({.kind = Node::Kind::kScalar, .text = text.substr(at, end - at)});
-        at = end + 1;
-      }
-    }
-    const Path path{.name = name};
-    read(Place{path, report}, node, rule, out);
-    value = write(rule, out);
-  });
-  if (auto ok = outcome_of(report); !ok) return std::unexpected(ok.error());
-  value.key = name.substr(name.find('.') + 1);
-  return value;
-}
-
-Result<std::string> without(const std::string& text, const std::string& name) {
-  Report report{std::string()};
-  auto document = parse_yaml(text, report);
-  if (!document) return fail(ErrorCode::kInvalidArgument, "it is not valid YAML");
-  Node* map = &*document;
-  for (const std::string& key : {std::string("gateway"), section_of(name)}) {
-    if (key.empty()) break;
-    const auto child = std::ranges::find(map->children, key, &Node::key);
-    if (child == map->children.end()) return text;
-    map = &*child;
-  }
-  const std::string key = name.substr(name.find('.') + 1);
-  std::erase_if(map->children, [&](const Node& node) { return node.key == key; });
-  return rewrite(text, *document);
-}
-
-Status check_name(const std::string& name) {
-  const std::vector<GatewayKey> keys = gateway_keys({});
-  std::vector<std::string_view> names(keys.size());
-  std::ranges::transform(keys, names.begin(),
-                         [](const GatewayKey& key) { return std::string_view(key.name); });
-  if (std::ranges::find(names, name) != names.end()) return {};
-  if (name == "sign-in.grants")
-    return fail(ErrorCode::kInvalidArgument,
-                "'grants' is a list of maps, which this command cannot change; use an editor");
-  const std::string_view meant = nearest_key(name, names);
-  return fail(ErrorCode::kInvalidArgument,
-              fmt::format("unknown key {}; {}", config::cited(name),
-                          meant.empty() ? "'sluice gateway show' lists the keys"
-                                        : fmt::format("did you mean '{}'?", meant)));
-}
-
 }  // namespace
 }  // namespace gateway_file
 
@@ -225,7 +163,8 @@ bool is_loopback_url(std::string_view url) {
 Result<Gateway> parse_gateway(std::string_view text, const std::string& file) {
   Report report{file};
   GatewayFile read;
-  if (const auto document = parse_yaml(text, report)) {
+  if (auto document = parse_yaml(text, report)) {
+    expand_shorthand(all_gateway_keys(), *document, *document);
     read_gateway_file(*document, report, read);
     if (report.count() == 0) gateway_file::complete(*document, report, read.gateway);
   }
@@ -252,29 +191,27 @@ std::vector<GatewayKey> gateway_keys(const Gateway& gateway) {
   return keys;
 }
 
-Result<std::string> change_gateway(std::string_view text, const std::string& file,
-                                   const GatewayChanges& changes) {
-  Result<std::string> next = text.empty()
-                                 ? "# Change it with `sluice gateway set` or with an editor; see "
-                                   "sluice-gateway(8).\ngateway:\n  listen: " +
-                                       sluice::to_string(Gateway().listen) + "\n"
-                                 : std::string(text);
-  for (const auto& [name, given] : changes) {
-    if (auto ok = gateway_file::check_name(name); !ok) return std::unexpected(ok.error());
-    if (given) {
-      const auto value = gateway_file::value_of(name, *given);
-      if (!value) return std::unexpected(value.error());
-      const std::string section = gateway_file::section_of(name);
-      next = set_keys(*next, section.empty() ? Steps{"gateway"} : Steps{"gateway", section.c_str()},
-                      {*value});
-    } else {
-      next = gateway_file::without(*next, name);
-    }
-    if (!next) return fail(next.error(), "cannot change " + file);
+std::vector<std::string> gateway_restart_keys(const Gateway& before, const Gateway& after) {
+  const auto old = gateway_keys(before);
+  const auto next = gateway_keys(after);
+  std::vector<std::string> keys;
+  for (std::size_t i = 0; i < old.size(); ++i)
+    if (!old[i].is_live && old[i].value != next[i].value) keys.push_back(old[i].name);
+  // A reload can replace the certificate, but cannot turn TLS on or off.
+  if (before.certificate.empty() != after.certificate.empty())
+    keys.insert(keys.end(), {"certificate", "key"});
+  return keys;
+}
+
+std::vector<std::string> gateway_warnings(const Gateway& gateway) {
+  std::vector<std::string> warnings;
+  for (const std::string& user : gateway.sign_in.blocked) {
+    if (!user.contains(' ') || !user.contains('@')) continue;
+    warnings.push_back(fmt::format(
+        "gateway.sign-in.blocked: {} is one name, including its blank; separate users with commas",
+        config::cited(user)));
   }
-  if (const auto checked = parse_gateway(*next, file); !checked)
-    return std::unexpected(checked.error());
-  return next;
+  return warnings;
 }
 
 }  // namespace sluice::config

@@ -81,6 +81,14 @@ StartProblems problems_at_start(const std::string& text) {
   return {obstacles_in(output.text), unopened_in(output.text)};
 }
 
+Checked with_sizes_required(Checked checked) {
+  const auto sizes = std::ranges::find(checked.warnings, "dataplane", &Diagnostic::key);
+  if (sizes == checked.warnings.end()) return checked;
+  checked.diagnostics.push_back(*sizes);
+  checked.warnings.erase(sizes);
+  return checked;
+}
+
 Status check_next_start(const std::string& before, const std::string& after) {
   if (same_for_dataplane(before, after)) return {};
   auto found = problems_at_start(after);

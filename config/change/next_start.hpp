@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 
+#include "config/config.hpp"
 #include "sluice/base/result.hpp"
 
 namespace sluice::config {
@@ -23,6 +24,10 @@ struct StartProblems {
 StartProblems problems_at_start(const std::string& text);
 // Returns the obstacles from the output of the dataplane's --check --tsv.
 std::vector<std::string> obstacles_in(std::string_view output);
+
+// Turns the warning about sizes into an error, because no machine can start with them. The daemons
+// only warn, so that a control plane can still serve the dataplane that is running.
+Checked with_sizes_required(Checked checked);
 
 // Fails if the dataplane would start, or open a port, with the text `before`, but not with `after`.
 Status check_next_start(const std::string& before, const std::string& after);

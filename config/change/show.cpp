@@ -51,6 +51,8 @@ bool follows(const Config& config, std::string_view key) {
 }
 // Earlier releases cannot read the health thresholds, so their defaults are omitted.
 bool follows(const Capability& capability, std::string_view key) {
+  // Without any threshold, the entry would set the policy when it is read again.
+  if (key == "error-percent" && !capability.sets_policy) return false;
   return (key == "error-percent" && capability.error_percent == Capability().error_percent) ||
          (key == "slow-factor" && capability.slow_factor == Capability().slow_factor);
 }
@@ -218,8 +220,20 @@ Value list_of(std::string_view key, const Keys& keys, const std::vector<T>& item
   return list;
 }
 
+// The YAML must mean the same when it is read again, whereas programs expect these keys in JSON.
+void omit_unset_policies(const Config& config, Value& document) {
+  Value& list = *std::ranges::find(document.children, "capabilities", &Value::key);
+  for (std::size_t i = 0; i < config.capabilities.size(); ++i) {
+    if (config.capabilities[i].sets_policy) continue;
+    std::erase_if(list.children[i].children, [](const Value& value) {
+      return value.key == "policy" || value.key == "prefer" || value.key == "drain-s";
+    });
+  }
+}
+
 Value with_added(const Config& config, const AddedByCommand& added) {
   Value document = to_map(kConfigKeys, config);
+  omit_unset_policies(config, document);
   append_added(document, "agents", kAgentKeys, added.agents);
   append_added(document, "peers", kPeerKeys, added.peers);
   return document;

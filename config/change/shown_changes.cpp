@@ -14,8 +14,8 @@ namespace sluice::config {
 namespace {
 
 // Describes the value at a path that exists; null: the table does not know it.
-const KeyInfo* info_at(const KeyPath& path) {
-  const KeyInfo* info = &all_keys();
+const KeyInfo* info_at(const KeyInfo& root, const KeyPath& path) {
+  const KeyInfo* info = &root;
   bool in_list = false;
   for (const std::string& name : path) {
     if (in_list) {
@@ -72,10 +72,11 @@ Result<std::string> text_before_revision(const History& history, std::uint32_t r
 
 }  // namespace
 
-std::vector<ShownChange> shown_changes(const Node& before, const Node& after, UnknownKeys unknown) {
+std::vector<ShownChange> shown_changes(const Node& before, const Node& after, UnknownKeys unknown,
+                                       const KeyInfo& root) {
   std::vector<ShownChange> shown;
   for (const KeyChange& change : changes_between(before, after)) {
-    const KeyInfo* const info = info_at(change.path);
+    const KeyInfo* const info = info_at(root, change.path);
     ShownChange one{.key = text_of_path(change.path),
                     .before = value_for_people(change.before, info, unknown),
                     .after = value_for_people(change.after, info, unknown),

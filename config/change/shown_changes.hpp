@@ -8,6 +8,7 @@
 
 #include "config/change/document_tree.hpp"
 #include "config/change/history.hpp"
+#include "config/schema/keys.hpp"
 
 namespace sluice::config {
 
@@ -22,7 +23,8 @@ struct ShownChange {
 enum class UnknownKeys : std::uint8_t { kShown, kMasked };
 
 std::vector<ShownChange> shown_changes(const Node& before, const Node& after,
-                                       UnknownKeys unknown = UnknownKeys::kShown);
+                                       UnknownKeys unknown = UnknownKeys::kShown,
+                                       const KeyInfo& root = all_keys());
 
 struct ShownRevision {
   Revision revision;     // without its text

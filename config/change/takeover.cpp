@@ -42,6 +42,7 @@ void keep_in_dataplane(Port& port, const Port& now) {
   port.enabled = now.enabled;
   port.fec = now.fec;
   port.pause = now.pause;
+  port.segmentation_offload = now.segmentation_offload;
   port.latency_probes_to = now.latency_probes_to;
 }
 
@@ -62,7 +63,8 @@ std::vector<Port> take_ports(const Config& now, const Config& next) {
 bool is_for_dataplane(std::string_view key) {
   if (!key.starts_with("ports[")) return key == "ports";
   return key.ends_with(".role") || key.ends_with(".mtu") || key.ends_with(".latency-probes-to") ||
-         key.ends_with(".enabled") || key.ends_with(".fec") || key.ends_with(".pause");
+         key.ends_with(".enabled") || key.ends_with(".fec") || key.ends_with(".pause") ||
+         key.ends_with(".segmentation-offload");
 }
 
 // Keeps the old values of keys that could change at once, but whose new values do not fit the

@@ -77,6 +77,7 @@ class MachineChecks {
     check_keys_file();
     check_api();
     check_log_file();
+    check_database_file();
   }
 
  private:
@@ -151,6 +152,18 @@ class MachineChecks {
       report_.add_in(path, {static_cast<std::uint32_t>(line.number), 1},
                      "is not a key: must be 16, 24 or 32 bytes in base64, one key per line");
     }
+  }
+
+  // Only a warning, because the router works without the file.
+  void check_database_file() {
+    const std::string& file = config_.jobs.database_file;
+    if (file.empty() || !is_missing(file)) return;
+    const Steps where{"jobs", "database-file"};
+    report_.warn(
+        mark_of(document_, where), text_of(where),
+        fmt::format(
+            "{} does not exist, so sluice-jobs cannot start; write the database's URL into it",
+            config::cited(file)));
   }
 
   void check_api() {

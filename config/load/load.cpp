@@ -13,6 +13,7 @@
 #include "config/load/rule_lines.hpp"
 #include "config/load/rules.hpp"
 #include "config/load/saved_files.hpp"
+#include "config/load/shorthand.hpp"
 #include "config/load/unique_agents.hpp"
 #include "config/os/read_file.hpp"
 #include "config/schema/value.hpp"
@@ -234,7 +235,8 @@ Checked check_with(std::string_view text, const std::string& filename, Files fil
                    const ReadNamed& saved, Seal at_least = Seal::kOff) {
   Checked checked;
   Report report(filename);
-  if (const auto document = parse_yaml(text, report)) {
+  if (auto document = parse_yaml(text, report)) {
+    expand_shorthand(all_keys(), *document, *document);
     read_config(*document, report, checked.config);
     resolve_defaults(*document, report, checked.config);
     check_together(*document, report, checked.config);

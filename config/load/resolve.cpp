@@ -127,6 +127,14 @@ void resolve_tenants(Config& config) {
   }
 }
 
+void resolve_capabilities(const Node& document, Config& config) {
+  for (std::size_t i = 0; i < config.capabilities.size(); ++i) {
+    const auto has = [&](const char* key) { return is_given(document, {"capabilities", i, key}); };
+    config.capabilities[i].sets_policy = has("policy") || has("prefer") || has("drain-s") ||
+                                         !(has("error-percent") || has("slow-factor"));
+  }
+}
+
 void resolve_agent(const Node& document, Report& report, Steps where, StaticAgent& agent) {
   const bool named = !agent.name.empty();
   const bool numbered = !agent.id.is_nil();
@@ -171,6 +179,7 @@ void resolve_defaults(const Node& document, Report& report, Config& config) {
   resolve_sizes(config);
   resolve_cluster(config);
   resolve_tenants(config);
+  resolve_capabilities(document, config);
   resolve_rules(config.rules);
   for (std::size_t i = 0; i < config.agents.size(); ++i) {
     resolve_agent(document, report, {"agents", i}, config.agents[i]);

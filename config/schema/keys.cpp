@@ -5,6 +5,7 @@
 #include "config/schema/table.hpp"
 #include "config/schema/table_gateway.hpp"
 #include "sluice/base/edit_distance.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::config {
 namespace {
@@ -78,6 +79,8 @@ KeyInfo info_of(const Key<S, T>& key, const Shared& shared) {
                .required = rule.required,
                .change = shared.live ? Change::kLive : rule.change};
   if (info.change == Change::kBoot) info.restart = shared.restart;
+  info.also_restart = rule.also_restart;
+  info.is_text = std::is_same_v<Single, std::string> && info.words.empty();
   if (!rule.word.empty()) info.words.emplace_back(rule.word);
   info.check = [&rule](const Path& path, const Node& value, Report& report) {
     T ignored{};
@@ -130,6 +133,16 @@ const KeyInfo& all_keys() {
 const KeyInfo& all_gateway_keys() {
   static const KeyInfo kAll{.keys = infos_of(kGatewayFileKeys, {})};
   return kAll;
+}
+
+const KeyInfo& gateway_section() {
+  return all_gateway_keys().keys.front();
+}
+
+std::string_view also_restart_for(std::string_view key) {
+  const KeyInfo* const section = all_keys().find(cut(key, '.'));
+  const KeyInfo* const info = section != nullptr ? section->find(key) : nullptr;
+  return info != nullptr ? info->also_restart : std::string_view();
 }
 
 std::string_view nearest_key(std::string_view name, const std::vector<std::string_view>& known) {

@@ -27,11 +27,13 @@ struct KeyInfo {
   std::string fallback;            // the default; empty: none
   std::string_view unit;
   bool number = false;
-  bool secret = false;  // must not be shown
+  bool is_text = false;  // any text of some syntax, rather than one of a few words
+  bool secret = false;   // must not be shown
   bool required = false;
   Change change = Change::kBoot;
-  std::string_view restart;   // the process to restart after a change; empty if it is live
-  std::vector<KeyInfo> keys;  // of a section or of each item of a list
+  std::string_view restart;       // the process to restart after a change; empty if it is live
+  std::string_view also_restart;  // see Rule
+  std::vector<KeyInfo> keys;      // of a section or of each item of a list
   // Reports what is wrong with a value; only for kValue and kValues.
   std::function<void(const Path& path, const Node& value, Report& report)> check;
 
@@ -43,6 +45,10 @@ struct KeyInfo {
 const KeyInfo& all_keys();
 // The same for gateway.yaml (table_gateway.hpp).
 const KeyInfo& all_gateway_keys();
+// Its only section, below which commands name the keys.
+const KeyInfo& gateway_section();
+// Returns KeyInfo::also_restart for a key of a section, such as "jobs.directory".
+std::string_view also_restart_for(std::string_view key);
 
 // Returns the known name that is most similar to the misspelt one; empty if none is similar.
 std::string_view nearest_key(std::string_view name, const std::vector<std::string_view>& known);

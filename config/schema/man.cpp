@@ -31,6 +31,8 @@ void describe(std::string& out, const std::string& prefix, const KeyInfo& key) {
       key.fallback.empty() ? "Required.\n" : roff(fmt::format("Default: {}.", key.fallback)) + "\n";
   out +=
       key.change == Change::kLive ? "Takes effect on reload.\n" : "A change requires a restart.\n";
+  if (!key.also_restart.empty())
+    out += roff(fmt::format("However, {} must be restarted.", key.also_restart)) + "\n";
 }
 
 void describe_keys(std::string& out, const std::string& prefix, const std::vector<KeyInfo>& keys) {
@@ -58,7 +60,8 @@ changed keys and the process to restart.
 and
 .B sluice config commit
 change the file by command.
-Anchors, aliases, tags and several documents in one file are not supported.
+Numbers can have units, such as 10k, 7d or 25G.
+Tags and several documents in one file are not supported.
 .SH KEYS
 )";
 

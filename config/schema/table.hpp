@@ -517,7 +517,8 @@ inline constexpr std::tuple kLogKeys{
         &Log::level,
         {.help = "Minimum severity of log lines. The control plane applies a change on reload; the "
                  "dataplane must be restarted.",
-         .change = Change::kLive}},
+         .change = Change::kLive,
+         .also_restart = kDataplane}},
     Key{"file",
         &Log::file,
         {.help = "File to which the log is appended; empty: standard error. After a log rotation, "

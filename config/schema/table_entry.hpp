@@ -50,6 +50,8 @@ Key(const char*, T S::*, Rule) -> Key<S, T>;
 inline constexpr std::string_view kBoth = "sluice-dataplane and sluice-controlplane";
 inline constexpr std::string_view kDataplane = "sluice-dataplane";
 inline constexpr std::string_view kControlplane = "sluice-controlplane";
+inline constexpr std::string_view kGatewayUnit = "sluice-gateway";
+inline constexpr std::string_view kJobsUnit = "sluice-jobs";
 
 inline constexpr std::uint64_t kMaxCore = 1023;
 inline constexpr std::uint64_t kMaxIndex = 1U << 20;  // an action has 20 bits for an index

@@ -17,31 +17,45 @@ constexpr Rule gateway_limit(std::string_view help, std::uint64_t max,
   return {.help = help, .change = Change::kLive, .min = 1, .max = max, .details = details};
 }
 
+constexpr Rule measured_in(std::string_view unit, Rule rule) noexcept {
+  rule.unit = unit;
+  return rule;
+}
+
 inline constexpr std::tuple kGatewayLimitKeys{
     Key{"start-s", &GatewayLimits::start_s,
-        gateway_limit("Time limit for the TLS handshake, the request headers and the WebSocket "
-                      "hello together.",
-                      3600)},
+        measured_in(
+            "s",
+            gateway_limit("Time limit for the TLS handshake, the request headers and the WebSocket "
+                          "hello together.",
+                          3600))},
     Key{"body-pause-s", &GatewayLimits::body_pause_s,
-        gateway_limit("Longest pause in the body of a request.", 3600)},
+        measured_in("s", gateway_limit("Longest pause in the body of a request.", 3600))},
     Key{"idle-s", &GatewayLimits::idle_s,
-        gateway_limit("Maximum idle time between two requests on a connection.", 86'400)},
+        measured_in(
+            "s", gateway_limit("Maximum idle time between two requests on a connection.", 86'400))},
     Key{"reader-s", &GatewayLimits::reader_s,
-        gateway_limit("Maximum time for which a client may stop reading its response.", 86'400,
-                      "The connection is then closed, and its calls are cancelled.")},
+        measured_in(
+            "s",
+            gateway_limit("Maximum time for which a client may stop reading its response.", 86'400,
+                          "The connection is then closed, and its calls are cancelled."))},
     Key{"stop-delay-s",
         &GatewayLimits::stop_delay_s,
         {.help = "Time after SIGTERM in which only /healthz fails, for load balancers.",
          .change = Change::kLive,
          .min = 0,
          .max = 3600,
+         .unit = "s",
          .details = "It applies only with behind-proxy, or with TLS on an address other than "
                     "loopback. SIGINT skips it."}},
     Key{"drain-s", &GatewayLimits::drain_s,
-        gateway_limit("Time for calls in progress to finish after the listening port is closed.",
-                      3600)},
+        measured_in(
+            "s",
+            gateway_limit(
+                "Time for calls in progress to finish after the listening port is closed.", 3600))},
     Key{"message-mb", &GatewayLimits::message_mb,
-        gateway_limit("Maximum size of a request body or of a frame's payload.", 16)},
+        measured_in("MiB",
+                    gateway_limit("Maximum size of a request body or of a frame's payload.", 16))},
     Key{"connections", &GatewayLimits::connections,
         gateway_limit("Maximum number of connections.", 1'000'000,
                       "At the limit, the oldest unauthenticated connection is closed. If there is "
@@ -60,10 +74,13 @@ inline constexpr std::tuple kGatewayLimitKeys{
         gateway_limit("Maximum number of connections per pass.", 1'000'000,
                       "It also applies to each signed-in user.")},
     Key{"pass-memory-mb", &GatewayLimits::pass_memory_mb,
-        gateway_limit("Memory for the messages of one pass.", 1'000'000,
-                      "The limit includes subscriptions. It also applies to each signed-in user.")},
+        measured_in(
+            "MiB",
+            gateway_limit(
+                "Memory for the messages of one pass.", 1'000'000,
+                "The limit includes subscriptions. It also applies to each signed-in user."))},
     Key{"memory-mb", &GatewayLimits::memory_mb,
-        gateway_limit("Memory for the messages of all passes.", 1'000'000)},
+        measured_in("MiB", gateway_limit("Memory for the messages of all passes.", 1'000'000))},
     Key{"unknown-passes", &GatewayLimits::unknown_passes,
         gateway_limit(
             "Maximum number of unknown passes per second that are verified with the router.",
@@ -221,13 +238,17 @@ inline constexpr std::tuple kGatewayKeys{
         gateway_text(
             "Whose calls are logged: users, all or off.", kAuditWord,
             "The value users logs signed-in users, and all also logs callers with passes.")},
-    Section{"sign-in", &Gateway::sign_in, kSignInKeys, "How people sign in with OAuth.", ""},
-    Section{"traces", &Gateway::traces, kTraceKeys, "The export of a span for each call.", ""},
-    Section{"limits", &Gateway::limits, kGatewayLimitKeys, "Resource limits for clients.", ""},
+    Section{"sign-in", &Gateway::sign_in, kSignInKeys, "How people sign in with OAuth.",
+            kGatewayUnit},
+    Section{"traces", &Gateway::traces, kTraceKeys, "The export of a span for each call.",
+            kGatewayUnit},
+    Section{"limits", &Gateway::limits, kGatewayLimitKeys, "Resource limits for clients.",
+            kGatewayUnit},
 };
 
 inline constexpr std::tuple kGatewayFileKeys{
-    Section{"gateway", &GatewayFile::gateway, kGatewayKeys, "Addresses, TLS and logging.", ""},
+    Section{"gateway", &GatewayFile::gateway, kGatewayKeys, "Addresses, TLS and logging.",
+            kGatewayUnit},
 };
 
 // Reads the values as the table defines them (config/load/reader.cpp).

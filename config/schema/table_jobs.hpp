@@ -12,14 +12,16 @@ inline constexpr std::tuple kJobsKeys{
         {.help = "Directory of sluice-jobs, with the file jobs.key and the SQLite database. "
                  "sluice-jobs reads this setting when it starts.",
          .change = Change::kLive,
-         .syntax = &kAbsolutePath}},
+         .syntax = &kAbsolutePath,
+         .also_restart = kJobsUnit}},
     Key{"database-file",
         &Jobs::database_file,
         {.help = "File that contains the URL of a PostgreSQL database to use instead of SQLite. "
                  "sluice-jobs reads this setting when it starts.",
          .change = Change::kLive,
          .syntax = &kAbsolutePath,
-         .omit_empty = true}},
+         .omit_empty = true,
+         .also_restart = kJobsUnit}},
     Key{"service-jobs",
         &Jobs::service_jobs,
         {.help = "Maximum number of waiting and running jobs that one service has submitted.",

@@ -8,6 +8,7 @@
 #include <charconv>
 
 #include "config/schema/endpoint_hint.hpp"
+#include "config/schema/units.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::config {
@@ -128,7 +129,7 @@ void read_number(const Place& place, const Node& node, const Rule& rule, T& out)
   const auto* text = scalar(place, node, number_allowed(rule));
   if (text == nullptr) return;
   if (!rule.word.empty() && equal_ignoring_case(*text, rule.word)) return;  // keeps the default
-  const auto value = number_in(rule, *text);
+  const auto value = number_in(rule, in_unit(rule.unit, *text));
   if (!value) return refuse(place, node, number_allowed(rule));
   out = static_cast<T>(*value);
 }
@@ -349,7 +350,7 @@ void read(const Place& place, const Node& node, const Rule& rule,
   const auto* text = scalar(place, node, allowed(rule, out));
   if (text == nullptr) return;
   if (*text == rule.word) return out.reset();
-  const auto value = number_in(rule, *text);
+  const auto value = number_in(rule, in_unit(rule.unit, *text));
   if (!value) return refuse(place, node, allowed(rule, out));
   out = static_cast<std::uint32_t>(*value);
 }

@@ -58,6 +58,8 @@ struct Rule {
   bool network = false;            // a prefix is that of a route, so it may be 0.0.0.0/0
   std::string_view fallback;       // describes a default that depends on other values
   std::string_view details;        // continues `help` in the manual and the man page
+  // A unit that reads the key only when it starts, although the control plane applies it at once.
+  std::string_view also_restart;
 };
 
 // The key that is being read, and the report for its errors.

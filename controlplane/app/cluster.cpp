@@ -171,7 +171,8 @@ replication::Settings settings_to_compare(const config::Config& config, const Ad
   for (const auto& [id, booked] : book.all()) {
     std::set<std::uint16_t> tenants;
     for (const AddressUse& use : booked.uses) {
-      if (use.origin == AddressOrigin::kConfiguration || use.origin == AddressOrigin::kCommand)
+      if ((use.origin == AddressOrigin::kConfiguration && use.sets_policy) ||
+          use.origin == AddressOrigin::kCommand)
         tenants.insert(use.tenant);
     }
     for (const std::uint16_t tenant : tenants) {

@@ -236,6 +236,7 @@ Candidates candidates(const Place& place, Client& client, const std::string& fil
   if (word.starts_with('-')) return option_names(place.command);
   if (place.noun.empty()) return command_words({});
   if (place.command == nullptr) return command_words({place.noun});
+  if (place.noun == "gateway") return complete_gateway(place.command->verb, place.arguments, word);
   const Parameter* const parameter = next_parameter(place);
   if (parameter == nullptr) return option_names(place.command);
   const Kind kind = parameter->kind;

@@ -7,10 +7,11 @@
 namespace sluice::cli {
 
 inline constexpr Parameter kSetKey[] = {
-    {"KEY", Kind::kConfigKey, "a key such as ports.agents.mtu or tenants.research.rate"},
+    {"KEY", Kind::kConfigKey,
+     "a key such as ports.agents.mtu or tenants.research.rate; or one or more KEY=VALUE"},
     {"VALUE", Kind::kConfigValue,
      "the new value; several words form a list; units such as 10k, 2M, 500ms and 2G are allowed",
-     false, true}};
+     true, true}};
 inline constexpr Parameter kAddItem[] = {
     {"KEY", Kind::kConfigKey,
      "a list and the name of the new item, such as ports.lab; or a key that holds several values"},
@@ -30,6 +31,25 @@ inline constexpr Parameter kRevision[] = {
      true}};
 inline constexpr Parameter kRevisionOrAll[] = {
     {"REVISION", Kind::kNumber, "show what a rollback to this revision would change", true}};
+
+inline constexpr Parameter kGatewayValues[] = {
+    {"KEY", Kind::kConfigKey,
+     "a key from 'sluice gateway show', such as limits.agents; or one or more KEY=VALUE, in which "
+     "only commas separate the items of a list"},
+    kSetKey[1]};
+inline constexpr Parameter kGatewayItems[] = {
+    {"KEY", Kind::kConfigKey,
+     "a list such as sign-in.blocked or origins; write KEY=VALUE if an item contains blanks"},
+    {"VALUE", Kind::kConfigValue, "items of the list", true, true}};
+inline constexpr Parameter kGatewayNames[] = {
+    {"KEY", Kind::kConfigKey, "setting to reset, such as limits.agents", false, true}};
+inline constexpr Option kGatewayOptions[] = {
+    {"file", "FILE", Form::kValue, Kind::kFile,
+     "the gateway's configuration; default: gateway.yaml beside the file that SLUICE_CONFIG names, "
+     "or /etc/sluice/gateway.yaml"}};
+inline constexpr Option kGatewayEditOptions[] = {
+    kGatewayOptions[0],
+    {"dry-run", "", Form::kFlag, Kind::kText, "show the changes without writing the file"}};
 
 inline constexpr Option kCheckOptions[] = {
     {"seal", "MODE", Form::kValue, Kind::kSeal,

@@ -1,4 +1,4 @@
-// The arguments and options of the commands for passes and the gateway. A part of the command table
+// The arguments and options of the commands for passes. A part of the command table
 // (commands.cpp), which alone includes it. Plain constants; any thread.
 #pragma once
 
@@ -58,17 +58,5 @@ inline constexpr Option kPassListOptions[] = {
     {"tenant", "N", Form::kValue, Kind::kTenant, "only passes of this tenant"},
     {"ending", "", Form::kFlag, Kind::kText,
      "only passes that expire soon, including idle ones that were used at this router"}};
-
-inline constexpr Parameter kGatewayValues[] = {
-    {"KEY=VALUE", Kind::kText,
-     "setting to change, such as listen=0.0.0.0:443; commas separate the items of a list; 'sluice "
-     "gateway show' lists the keys",
-     false, true}};
-inline constexpr Parameter kGatewayNames[] = {
-    {"KEY", Kind::kText, "setting to reset, such as limits.agents", false, true}};
-inline constexpr Option kGatewayOptions[] = {
-    {"file", "FILE", Form::kValue, Kind::kFile,
-     "the gateway's configuration; default: gateway.yaml beside the file that SLUICE_CONFIG names, "
-     "or /etc/sluice/gateway.yaml"}};
 
 }  // namespace sluice::cli

@@ -104,6 +104,8 @@ Result<CertificateVerdict> read_files(const std::string& file) {
     verdict.warnings.emplace_back(
         "gateway.traces.url is not https, so the lines of headers-file are sent in plaintext");
   }
+  for (std::string& warning : config::gateway_warnings(*settings))
+    verdict.warnings.push_back(std::move(warning));
   if (pass->text.empty()) return verdict;
   if (std::string warning = agent::pass_warning(pass->claims, now_s); !warning.empty())
     verdict.warnings.push_back(std::move(warning));

@@ -560,12 +560,9 @@ Status Loop::reload() {
   auto next = config::load_gateway(file_);
   auto tls = next ? tls_for(*next) : std::unexpected(next.error());
   if (!tls) return std::unexpected(tls.error());
-  if (next->listen != settings_.listen || next->metrics_listen != settings_.metrics_listen ||
-      next->router != settings_.router || next->behind_proxy != settings_.behind_proxy ||
-      next->insecure != settings_.insecure || !*tls != !tls_) {
+  if (const auto keys = config::gateway_restart_keys(settings_, *next); !keys.empty()) {
     return fail(ErrorCode::kInvalidArgument,
-                "changes to 'listen', 'metrics-listen', 'router', 'behind-proxy' or 'insecure', "
-                "and adding or removing the certificate, take effect only with a restart");
+                "changes to '" + keys.front() + "' take effect only with a restart");
   }
   const CertificateVerdict before = judge(tls_, *next);
   const CertificateVerdict after = judge(*tls, *next);

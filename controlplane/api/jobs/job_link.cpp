@@ -62,7 +62,7 @@ void JobLink::write_settings(jobs::link::Settings& to) const {
   for (const config::Capability& capability : config.capabilities) {
     if (to.affinities_size() == kMaxPolicies) break;
     const auto address = Expression::parse(capability.address);
-    if (!address) continue;
+    if (!address || !capability.sets_policy) continue;
     const std::uint64_t key = config::policy_key(address->text(), capability.tenant.value_or(0));
     (*to.mutable_affinities())[key] = capability.policy == config::CapabilityPolicy::kHash ||
                                       capability.policy == config::CapabilityPolicy::kRange;

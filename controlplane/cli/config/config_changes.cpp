@@ -7,35 +7,16 @@
 #include "config/change/named_files.hpp"
 #include "config/config.hpp"
 #include "config/os/read_file.hpp"
+#include "config/schema/table_entry.hpp"
 #include "controlplane/cli/config/config_keys.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::cli {
 namespace {
 
-// Both processes use this key, but only the control plane reloads it.
-constexpr std::string_view kLogLevelKey = "log.level";
-
-// The router applies these keys at once, but sluice-jobs reads them only when it starts.
-bool needs_jobs_restart(std::string_view key) {
-  return key == "jobs.directory" || key == "jobs.database-file";
-}
-
-}  // namespace
-
-std::string text_of(const std::vector<ShownChange>& changes, const Paint& paint) {
-  Table table({"KEY", "BEFORE", "AFTER", "TAKES EFFECT"});
-  for (const ShownChange& change : changes) {
-    const char* live = change.key == kLogLevelKey ? "at once in the control plane" : "at once";
-    if (needs_jobs_restart(change.key)) live = "after a restart of sluice-jobs";
-    table.row({printable(change.key), printable(change.before), printable(change.after),
-               change.restart.empty() ? live : "after a restart of " + change.restart});
-  }
-  return table.text(paint);
-}
-
-void write_json(const std::vector<ShownChange>& changes, JsonWriter& json) {
-  json.key("changes").begin_array();
+void write_changes(std::string_view name, const std::vector<ShownChange>& changes,
+                   JsonWriter& json) {
+  json.key(name).begin_array();
   for (const ShownChange& change : changes) {
     json.begin_object()
         .member("key", change.key)
@@ -43,9 +24,42 @@ void write_json(const std::vector<ShownChange>& changes, JsonWriter& json) {
         .member("after", change.after)
         .member("live", change.restart.empty())
         .member("restart", change.restart)
+        .member("also_restart", config::also_restart_for(change.key))
         .end_object();
   }
   json.end_array();
+}
+
+}  // namespace
+
+std::string when_effective(std::string_view restart, std::string_view also_restart,
+                           std::string_view live) {
+  if (also_restart == config::kDataplane)
+    return fmt::format("at once in the control plane; in {} after its restart", also_restart);
+  if (restart.empty()) restart = also_restart;
+  return restart.empty() ? std::string(live) : fmt::format("after a restart of {}", restart);
+}
+
+std::string text_of(const config::Effects& effects, const Paint& paint, std::string_view live) {
+  Table table({"KEY", "BEFORE", "AFTER", "TAKES EFFECT"});
+  const auto add = [&](const std::vector<ShownChange>& changes, const char* suffix) {
+    for (const ShownChange& change : changes) {
+      table.row({printable(change.key), printable(change.before), printable(change.after) + suffix,
+                 when_effective(change.restart, config::also_restart_for(change.key), live)});
+    }
+  };
+  add(effects.changes, "");
+  add(effects.indirect, " (indirect)");
+  std::string text = table.text(paint);
+  for (const std::string& note : effects.notes)
+    text += fmt::format("{}: {}\n", paint.warn("note"), printable(note));
+  return text;
+}
+
+void write_json(const config::Effects& effects, JsonWriter& json) {
+  write_changes("changes", effects.changes, json);
+  write_changes("indirect", effects.indirect, json);
+  json.list("notes", effects.notes);
 }
 
 std::string named_key(const std::string& key, const std::string& file) {
@@ -63,12 +77,8 @@ std::string difference_lines(const Differences& differences, const std::string& 
   std::string text;
   for (const auto& difference : differences) {
     const std::string key = printable(named_key(difference.key(), file));
-    if (key == kLogLevelKey) {
-      text += "  log.level: in effect in the control plane; the dataplane needs a restart for it\n";
-      continue;
-    }
-    if (needs_jobs_restart(key)) {
-      text += fmt::format("  {}: takes effect after a restart of sluice-jobs\n", key);
+    if (const auto unit = config::also_restart_for(key); !unit.empty()) {
+      text += fmt::format("  {}: takes effect {}\n", key, when_effective({}, unit));
       continue;
     }
     text += difference.live()

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "config/change/shown_changes.hpp"
+#include "config/change/effects.hpp"
 #include "configuration.pb.h"
 #include "controlplane/cli/shell/client.hpp"
 #include "controlplane/cli/shell/json.hpp"
@@ -14,11 +14,15 @@
 
 namespace sluice::cli {
 
-using config::shown_changes;
 using config::ShownChange;
 
-std::string text_of(const std::vector<ShownChange>& changes, const Paint& paint);
-void write_json(const std::vector<ShownChange>& changes, JsonWriter& json);
+// Says when a key takes effect, given the fields of config::KeyInfo. `live` is the text for a key
+// that needs no restart.
+std::string when_effective(std::string_view restart, std::string_view also_restart,
+                           std::string_view live = "at once");
+std::string text_of(const config::Effects& effects, const Paint& paint,
+                    std::string_view live = "at once");
+void write_json(const config::Effects& effects, JsonWriter& json);
 
 // Converts a key from the control plane's form with an index, "ports[0].mtu", to the form with the
 // item's name, "ports.left.mtu". Reads the name from the configuration file; returns the key

@@ -1,4 +1,4 @@
-// config show, check, reload
+// config check, reload
 #include <fmt/format.h>
 #include <unistd.h>
 
@@ -118,7 +118,8 @@ bool names_unknown_interface(const Context& c, const config::Config& config) {
 // that is only a word, and no interface here, is most likely misspelt.
 api::CheckConfigReply check_here(const Context& c, const std::string& file) {
   const std::string seal = c.args.text("seal");
-  const auto checked = config::check_as_sealed(file, config::parse_seal(seal).value_or(Seal::kOff));
+  const auto checked = config::with_sizes_required(
+      config::check_as_sealed(file, config::parse_seal(seal).value_or(Seal::kOff)));
   api::CheckConfigReply reply;
   reply.set_seal(seal);
   reply.set_ok(checked.ok());
@@ -174,16 +175,6 @@ Outcome check_usual_file(Context& c, Error unreachable) {
 }
 
 }  // namespace
-
-Outcome config_show(Context& c) {
-  api::ShowConfigRequest request;
-  request.set_json(c.json);
-  const auto reply = c.client.call(request);
-  if (!reply) return std::unexpected(reply.error());
-  c.print(reply->text());
-  if (!reply->text().ends_with('\n')) c.print("\n");
-  return kDone;
-}
 
 Outcome config_check(Context& c) {
   const Result<api::CheckConfigReply> reply =

@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "config/change/candidate.hpp"
+#include "config/change/next_start.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/config/config_commit.hpp"
 #include "controlplane/cli/config/this_router.hpp"
@@ -70,7 +71,8 @@ void print_written(Context& c, const History& history, std::uint32_t revision) {
 // Used if no control plane is running: checks the text and writes the file.
 Outcome write_file(Context& c, History& history, std::string text, std::string how) {
   if (auto ok = not_running(c); !ok) return std::unexpected(ok.error());
-  const auto valid = config::parse(text, history.file(), config::Files::kRead);
+  const auto valid = config::as_result(
+      config::with_sizes_required(config::check_text(text, history.file(), config::Files::kRead)));
   if (!valid) return std::unexpected(valid.error());
   if (history.text() == text && !history.trial()) {
     if (c.json) {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "config/change/candidate.hpp"
+#include "config/change/next_start.hpp"
 #include "config/change/rewrite.hpp"
 #include "config/os/read_file.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
@@ -58,14 +59,17 @@ Status save(const History& history, Candidate candidate, std::string text) {
   return write_candidate(history, candidate);
 }
 
-Outcome show_changes(Context& c, const History& history, const std::vector<ShownChange>& changes) {
+Outcome show_changes(Context& c, const History& history, const std::string& before,
+                     const std::string& after) {
+  const auto effects = config::effects_of(before, after, history.file());
+  if (!effects) return std::unexpected(effects.error());
   if (c.json) {
     JsonWriter json;
     json.begin_object().member("file", history.file());
-    write_json(changes, json);
+    write_json(*effects, json);
     c.print(json.end_object().take());
   } else {
-    c.print(changes.empty() ? "nothing changed\n" : text_of(changes, c.paint));
+    c.print(effects->changes.empty() ? "nothing changed\n" : text_of(*effects, c.paint));
   }
   return kDone;
 }
@@ -104,9 +108,8 @@ Outcome change(Context& c, const std::function<Status(Node& document)>& apply) {
                 fmt::format("cannot change {}; use `sluice config edit`", history->file()));
   }
   tell_others(c, *candidate, author_name());
-  if (auto ok = save(*history, *candidate, std::move(*text)); !ok)
-    return std::unexpected(ok.error());
-  return show_changes(c, *history, shown_changes(*before, after));
+  if (auto ok = save(*history, *candidate, *text); !ok) return std::unexpected(ok.error());
+  return show_changes(c, *history, candidate->text, *text);
 }
 
 Status no_item_yet(const NamedKey& key, const Node& document) {
@@ -114,35 +117,6 @@ Status no_item_yet(const NamedKey& key, const Node& document) {
   return fail(ErrorCode::kInvalidArgument,
               fmt::format("{0} already exists; `sluice config set {0}.KEY VALUE` changes it",
                           config::text_of_path(key.path)));
-}
-
-// Adds values to a list such as ports.agents.addresses.
-Status add_values(Node& document, const NamedKey& key, std::span<const std::string> words) {
-  auto added = value_of_key(*key.info, words, document);
-  if (!added) return std::unexpected(added.error());
-  const Node* const old = config::find_value(document, key.path);
-  Node list = old != nullptr && old->is_list() ? *old : Node{.kind = Node::Kind::kList};
-  for (Node& item : added->children) {
-    const bool there = std::ranges::any_of(
-        list.children, [&](const Node& other) { return same_value(other, item); });
-    if (!there) list.children.push_back(std::move(item));
-  }
-  return put_value(document, key.path, std::move(list));
-}
-
-Status remove_values(Node& document, const NamedKey& key, std::span<const std::string> words) {
-  const Node* const old = config::find_value(document, key.path);
-  Node list = old != nullptr ? *old : Node{};
-  const auto gone = std::erase_if(list.children, [&](const Node& item) {
-    const Node* const tenant = item.is_map() ? item.find("tenant") : nullptr;  // in `allow`
-    return std::ranges::find(words, tenant != nullptr ? tenant->text : item.text) != words.end();
-  });
-  if (gone != words.size() || !list.is_list()) {
-    return fail(ErrorCode::kInvalidArgument,
-                fmt::format("{} does not contain {}", config::text_of_path(key.path),
-                            fmt::join(words, " ")));
-  }
-  return put_value(document, key.path, std::move(list));
 }
 
 Status needs_value(const NamedKey& key) {
@@ -158,7 +132,8 @@ Status needs_value(const NamedKey& key) {
 std::vector<std::string> obstacles(const Context& c, const History& history,
                                    const Candidate& candidate, bool is_running) {
   std::vector<std::string> found;
-  const auto checked = config::check_text(candidate.text, history.file(), config::Files::kRead);
+  const auto checked = config::with_sizes_required(
+      config::check_text(candidate.text, history.file(), config::Files::kRead));
   for (const auto& diagnostic : checked.diagnostics)
     found.push_back(
         printable((diagnostic.key.empty() ? "" : diagnostic.key + ": ") + diagnostic.message));
@@ -188,13 +163,18 @@ Status check_edited(const config::History& history, const std::string& text) {
 }  // namespace
 
 Outcome config_set(Context& c) {
+  const auto assignments = assignments_of(c.args);
+  if (!assignments) return std::unexpected(assignments.error());
   return change(c, [&](Node& document) -> Status {
-    const auto key = find_key(c.args.text("KEY"), document, false, true);
-    if (!key) return std::unexpected(key.error());
-    if (auto ok = needs_value(*key); !ok) return ok;
-    auto value = value_of_key(*key->info, c.args.all("VALUE"), document);
-    if (!value) return std::unexpected(value.error());
-    return put_value(document, key->path, std::move(*value));
+    for (const Assignment& given : *assignments) {
+      const auto key = find_key(given.key, document, false, true);
+      if (!key) return std::unexpected(key.error());
+      if (auto ok = needs_value(*key); !ok) return ok;
+      auto value = value_of_key(*key->info, given.words, document);
+      if (!value) return std::unexpected(value.error());
+      if (auto ok = put_value(document, key->path, std::move(*value)); !ok) return ok;
+    }
+    return {};
   });
 }
 
@@ -203,8 +183,10 @@ Outcome config_add(Context& c) {
     const auto key = find_key(c.args.text("KEY"), document, true);
     if (!key) return std::unexpected(key.error());
     const auto& words = c.args.all("VALUE");
-    if (key->info->kind == config::KeyInfo::Kind::kValues && !words.empty())
-      return add_values(document, *key, words);
+    if (key->info->kind == config::KeyInfo::Kind::kValues && !words.empty()) {
+      const auto values = value_of_key(*key->info, words, document);
+      return values ? add_values(document, *key, *values) : std::unexpected(values.error());
+    }
     if (!key->is_item) {
       return fail(
           ErrorCode::kInvalidArgument,
@@ -223,7 +205,7 @@ Outcome config_delete(Context& c) {
     const auto key = find_key(c.args.text("KEY"), document, false);
     if (!key) return std::unexpected(key.error());
     const auto& words = c.args.all("VALUE");
-    if (!words.empty()) return remove_values(document, *key, expand_ranges(*key->info, words));
+    if (!words.empty()) return remove_values(document, *key, config::list_of_texts(words));
     if (config::find_value(document, key->path) == nullptr) {
       return fail(ErrorCode::kInvalidArgument,
                   config::text_of_path(key->path) +
@@ -238,24 +220,23 @@ Outcome config_diff(Context& c) {
   if (!history) return std::unexpected(history.error());
   const auto candidate = candidate_of(*history);
   if (!candidate) return std::unexpected(candidate.error());
-  const auto before = config::document_of(candidate->base, history->file());
-  const auto after = config::document_of(candidate->text, "the candidate");
-  if (!before || !after) return std::unexpected(before ? after.error() : before.error());
-  const auto changes = shown_changes(*before, *after);
+  const auto effects = config::effects_of(candidate->base, candidate->text, history->file());
+  if (!effects) return std::unexpected(effects.error());
   const auto state = c.client.call(api::ConfigStateRequest{});
-  const auto wrong = changes.empty() ? std::vector<std::string>{}
-                                     : obstacles(c, *history, *candidate, state.has_value());
+  const auto wrong = effects->changes.empty()
+                         ? std::vector<std::string>{}
+                         : obstacles(c, *history, *candidate, state.has_value());
   const bool outdated = candidate->base != history->text().value_or("");
   if (c.json) {
     JsonWriter json;
     json.begin_object().member("file", history->file()).list("by", candidate->by);
-    write_json(changes, json);
+    write_json(*effects, json);
     json.list("errors", wrong).member("file_changed", outdated);
     if (state) json.member("running", *state);
     c.print(json.end_object().take());
     return kDone;
   }
-  c.print(changes.empty() ? "the candidate has no changes\n" : text_of(changes, c.paint));
+  c.print(effects->changes.empty() ? "the candidate has no changes\n" : text_of(*effects, c.paint));
   for (const auto& error : wrong)
     c.print(c.paint.bad("fix before a commit: ") + error + "\n");
   if (const auto ok = check_edited(*history, history->text().value_or("")); outdated && !ok) {
@@ -315,10 +296,7 @@ Outcome config_merge(Context& c) {
   }
   if (auto ok = write_candidate(*history, merged->candidate); !ok)
     return std::unexpected(ok.error());
-  const auto before = config::document_of(*text, history->file());
-  const auto after = config::document_of(merged->candidate.text, "the candidate");
-  if (!before || !after) return std::unexpected(before ? after.error() : before.error());
-  return show_changes(c, *history, shown_changes(*before, *after));
+  return show_changes(c, *history, *text, merged->candidate.text);
 }
 
 // The lock is not held while the editor is open. If the candidate changes in the meantime, the

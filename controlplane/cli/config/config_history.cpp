@@ -41,7 +41,7 @@ void print_revision(Context& c, std::uint32_t number, const std::vector<ShownCha
   if (c.json) {
     JsonWriter json;
     json.begin_object().member("revision", number);
-    write_json(changes, json);
+    write_json(config::Effects{changes}, json);
     c.print(json.end_object().take());
   } else if (changes.empty()) {
     c.print(fmt::format("revision {} has the same settings as {}\n", number,
@@ -49,7 +49,7 @@ void print_revision(Context& c, std::uint32_t number, const std::vector<ShownCha
   } else {
     c.print((own ? fmt::format("revision {} has changed:\n", number)
                  : fmt::format("`sluice config rollback {}` would change:\n", number)) +
-            text_of(changes, c.paint));
+            text_of(config::Effects{changes}, c.paint));
   }
 }
 

@@ -1,6 +1,5 @@
-// The keys of the configuration as people type them: "ports.agents.mtu", "tenants.research.rate",
-// "ports[0].mtu". Finds the key that is meant, converts values with units, and explains errors and
-// allowed values. All of this comes from the one table of keys. Any thread; no state.
+// Keys and values on the command line, for the router's and the gateway's settings alike: the two
+// forms of an assignment, and completion. Any thread; no state.
 #pragma once
 
 #include <span>
@@ -8,35 +7,28 @@
 #include <string_view>
 #include <vector>
 
-#include "config/change/document_tree.hpp"
-#include "config/schema/keys.hpp"
+#include "config/change/named_key.hpp"
+#include "controlplane/cli/shell/parse.hpp"
 
 namespace sluice::cli {
 
-struct NamedKey {
-  config::KeyPath path;
-  const config::KeyInfo* info = nullptr;  // of the value; for an item that of its list
-  bool is_item = false;
+using config::NamedKey;
+
+struct Assignment {
+  std::string key;
+  std::vector<std::string> words;
+  bool is_joined = false;  // written as KEY=VALUE
 };
-
-// `may_be_new`: the last part may name an item that does not exist yet. `suggest_add`: if an item
-// does not exist, the error names the command that adds it, and otherwise the existing items.
-Result<NamedKey> find_key(std::string_view text, const config::Node& document, bool may_be_new,
-                          bool suggest_add = false);
-
-// In a list of cores, replaces each range such as 2-5 by its cores. Other items stay unchanged.
-std::vector<std::string> expand_ranges(const config::KeyInfo& key,
-                                       std::span<const std::string> items);
-
-// Checks a value and returns it as it is written in the file. Several words are a list.
-Result<config::Node> value_of_key(const config::KeyInfo& key, std::span<const std::string> words,
-                                  const config::Node& document);
-// An item for a list from words such as "device=net_tap0". Its name comes from the path.
-Result<config::Node> new_item(const NamedKey& key, std::span<const std::string> words,
-                              const config::Node& document);
+// Reads the arguments KEY and VALUE as either "KEY VALUE..." or "KEY=VALUE...".
+Result<std::vector<Assignment>> assignments_of(const Invocation& args);
 
 // The possible completions of `text`, each with the text itself.
-std::vector<std::string> complete_key(std::string_view text, const config::Node& document);
+std::vector<std::string> complete_key(std::string_view text, const config::Node& document,
+                                      const config::KeyInfo& root = config::all_keys());
 std::vector<std::string> complete_value(const NamedKey& key, std::string_view text);
+// `before` contains the previous arguments of `sluice gateway VERB`.
+std::vector<std::string> complete_gateway(std::string_view verb,
+                                          std::span<const std::string> before,
+                                          std::string_view text);
 
 }  // namespace sluice::cli

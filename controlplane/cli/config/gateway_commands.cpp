@@ -1,4 +1,4 @@
-// gateway show, set, unset: the file of sluice-gateway. They need no router.
+// gateway show, set, add, delete, unset: the file of sluice-gateway. They need no router.
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <sys/stat.h>
@@ -8,10 +8,12 @@
 #include <cerrno>
 #include <filesystem>
 
-#include "config/gateway.hpp"
+#include "config/change/gateway_edit.hpp"
 #include "config/os/read_file.hpp"
 #include "config/os/whole_file.hpp"
 #include "config/without_kernel.hpp"
+#include "controlplane/cli/config/config_changes.hpp"
+#include "controlplane/cli/config/config_keys.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 
@@ -44,16 +46,17 @@ Status replace(const std::string& path, const std::string& text) {
   return fail(ErrorCode::kUnavailable, "cannot make " + path + " readable for the gateway");
 }
 
-Outcome change(Context& c, const config::GatewayChanges& changes) {
+Outcome change(Context& c, const config::GatewayEdit& edit) {
   const std::string path = path_for(c);
   const auto text = exists(path) ? config::read_file(path, 1 << 20) : std::string();
   if (!text) return std::unexpected(text.error());
-  const auto next = config::change_gateway(*text, path, changes);
+  const auto next = config::edit_gateway(*text, path, edit);
   if (!next) return std::unexpected(next.error());
   const auto before = config::parse_gateway(*text, path);
   const auto after = config::parse_gateway(*next, path);
   if (!after) return std::unexpected(after.error());
-  if (auto ok = *next == *text ? Status() : replace(path, *next); !ok) {
+  const bool is_dry_run = c.args.has("dry-run");
+  if (auto ok = *next == *text || is_dry_run ? Status() : replace(path, *next); !ok) {
     return std::unexpected(ok.error());
   }
   for (const std::string& pem : {after->certificate, after->key}) {
@@ -62,18 +65,22 @@ Outcome change(Context& c, const config::GatewayChanges& changes) {
         "warning: {} does not exist; once it does, run: sluice-gateway --check --config {}\n",
         printable(pem), printable(path)));
   }
-  const auto is_same = [](const config::GatewayKey& a, const config::GatewayKey& b) {
-    return a.is_live || a.value == b.value;
-  };
+  for (const std::string& warning : config::gateway_warnings(*after))
+    c.environment.err(fmt::format("warning: {}\n", printable(warning)));
   const bool is_live =
-      !text->empty() && before && before->certificate.empty() == after->certificate.empty() &&
-      std::ranges::equal(config::gateway_keys(*before), config::gateway_keys(*after), is_same);
+      !text->empty() && before && config::gateway_restart_keys(*before, *after).empty();
+  const config::Effects effects = config::gateway_effects(*text, *next, path);
+  if (!c.json && !effects.changes.empty())
+    c.print(text_of(effects, c.paint, "after a reload of sluice-gateway"));
   if (c.json) {
     JsonWriter json;
     json.begin_object().member("file", path).member("changed", *next != *text);
+    write_json(effects, json);
     c.print(json.member("needs_restart", !is_live).end_object().take());
   } else if (*next == *text) {
     c.print("nothing to change\n");
+  } else if (is_dry_run) {
+    c.print(fmt::format("{} is unchanged because of --dry-run\n", printable(path)));
   } else if (config::lacks_kernel(beside(path, "sluice.yaml"))) {
     c.print(
         fmt::format("changed {}\nRestart `sluice dev` to apply this change\n", printable(path)));
@@ -92,6 +99,32 @@ Outcome change(Context& c, const config::GatewayChanges& changes) {
   return kDone;
 }
 
+enum class Action : std::uint8_t { kSet, kAdd, kRemove };
+
+Status assign(config::Node& section, const Assignment& given, Action action) {
+  const auto key = config::find_gateway_key(given.key);
+  if (!key) return std::unexpected(key.error());
+  if (action != Action::kSet && key->info->kind != config::KeyInfo::Kind::kValues)
+    return wrong_usage(given.key + " is not a list; use `sluice gateway set` or `unset`");
+  // Scripts rely on KEY=VALUE to keep blanks, as in the name of a user.
+  const auto value = given.is_joined ? config::literal_value(*key->info, given.words.front())
+                                     : config::value_of_key(*key->info, given.words, section);
+  if (!value) return fail(value.error().code(), value.error().message(), ErrorSource::kConfig);
+  if (action == Action::kSet) return config::put_value(section, key->path, *value);
+  return action == Action::kAdd ? config::add_values(section, *key, *value)
+                                : config::remove_values(section, *key, *value);
+}
+
+Outcome assign_all(Context& c, Action action) {
+  const auto assignments = assignments_of(c.args);
+  if (!assignments) return std::unexpected(assignments.error());
+  return change(c, [&](config::Node& section) -> Status {
+    for (const Assignment& given : *assignments)
+      if (auto ok = assign(section, given, action); !ok) return ok;
+    return {};
+  });
+}
+
 }  // namespace
 }  // namespace gateway_file
 
@@ -102,14 +135,27 @@ Outcome gateway_show(Context& c) {
   }
   const auto gateway = config::load_gateway(path);
   if (!gateway) return std::unexpected(gateway.error());
+  const auto wanted =
+      config::find_key(c.args.text("KEY"), {}, false, false, config::gateway_section());
+  if (!wanted) return std::unexpected(wanted.error());
+  const auto is_wanted = [&](const std::string& name) {
+    return wanted->path.empty() ||
+           (name + '.').starts_with(config::text_of_path(wanted->path) + '.');
+  };
   JsonWriter json;
   json.begin_object();
   Table table({"KEY", "VALUE", "MEANING"});
   for (const config::GatewayKey& key : config::gateway_keys(*gateway)) {
+    if (!is_wanted(key.name)) continue;
+    if (!c.json && !wanted->info->has_keys()) {
+      c.print(printable(key.value) + '\n');
+      return kDone;
+    }
     json.member(key.name, key.value);
     table.row({key.name, key.value.empty() ? "-" : printable(key.value), key.help});
   }
-  const auto& grants = gateway->sign_in.grants;
+  const auto grants =
+      is_wanted("sign-in.grants") ? gateway->sign_in.grants : std::vector<config::Grant>();
   Table rights({"GRANT FOR", "CALL", "TOOLS"});
   const auto listed = [](const std::vector<std::string>& patterns) {
     return patterns.empty() ? "-" : printable(fmt::format("{}", fmt::join(patterns, " ")));
@@ -128,22 +174,27 @@ Outcome gateway_show(Context& c) {
 }
 
 Outcome gateway_set(Context& c) {
-  config::GatewayChanges changes;
-  for (const std::string& word : c.args.all("KEY=VALUE")) {
-    const std::size_t sign = word.find('=');
-    if (sign == std::string::npos) {
-      return wrong_usage(fmt::format("write {}=VALUE, as in limits.agents=5000", printable(word)));
-    }
-    changes.emplace_back(word.substr(0, sign), word.substr(sign + 1));
-  }
-  return gateway_file::change(c, changes);
+  return gateway_file::assign_all(c, gateway_file::Action::kSet);
+}
+
+Outcome gateway_add(Context& c) {
+  return gateway_file::assign_all(c, gateway_file::Action::kAdd);
+}
+
+Outcome gateway_delete(Context& c) {
+  if (!c.args.has("VALUE") && !c.args.text("KEY").contains('=')) return gateway_unset(c);
+  return gateway_file::assign_all(c, gateway_file::Action::kRemove);
 }
 
 Outcome gateway_unset(Context& c) {
-  config::GatewayChanges changes;
-  for (const std::string& key : c.args.all("KEY"))
-    changes.emplace_back(key, std::nullopt);
-  return gateway_file::change(c, changes);
+  return gateway_file::change(c, [&](config::Node& section) -> Status {
+    for (const std::string& name : c.args.all("KEY")) {
+      const auto key = config::find_gateway_key(name);
+      if (!key) return std::unexpected(key.error());
+      if (auto ok = config::put_value(section, key->path, std::nullopt); !ok) return ok;
+    }
+    return {};
+  });
 }
 
 }  // namespace sluice::cli

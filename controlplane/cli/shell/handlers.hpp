@@ -65,6 +65,8 @@ Outcome tenant_list(Context& c);
 // gateway_commands.cpp
 Outcome gateway_show(Context& c);
 Outcome gateway_set(Context& c);
+Outcome gateway_add(Context& c);
+Outcome gateway_delete(Context& c);
 Outcome gateway_unset(Context& c);
 // pass_commands.cpp
 Outcome pass_create(Context& c);

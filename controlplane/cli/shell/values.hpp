@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "config/schema/units.hpp"
 #include "controlplane/cli/shell/command.hpp"
 #include "sluice/agent/auth.hpp"
 
@@ -15,14 +16,9 @@ namespace sluice::cli {
 // Checks that `text` is a value of this kind; if not, the Error says what is expected.
 Status check_value(Kind kind, std::string_view text);
 
-// Parses a count such as 1500, 10k, 2.5M or 1G; suffixes are powers of 1000. The result must be a
-// whole number and not negative.
-Result<std::uint64_t> parse_count(std::string_view text);
-// Parses a size such as 4096, 512M, 1.5G, 2T or 2TiB; suffixes are powers of 1024.
-Result<std::uint64_t> parse_bytes(std::string_view text);
-// Parses a duration such as 2s, 500ms, 100us, 1.5m, 1h or 7d; a number without a unit means
-// seconds.
-Result<std::chrono::nanoseconds> parse_duration(std::string_view text);
+using config::parse_bytes;
+using config::parse_count;
+using config::parse_duration;
 Result<agent::Token> parse_token(std::string_view text);
 // Returns the envelope's lifetime code for the shortest lifetime that is at least as long as
 // requested; 0: no limit.

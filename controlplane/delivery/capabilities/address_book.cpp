@@ -216,7 +216,7 @@ const AddressSettings* AddressBook::settings(const Id& address, std::uint16_t te
   for (const auto whose : {tenant, AddressUse::kAllTenants}) {
     const auto first = position_of(booked->uses, whose, AddressOrigin{});
     for (auto use = first; use != booked->uses.end() && use->tenant == whose; ++use) {
-      if (!has_no_choice(use->origin)) return &use->settings;
+      if (use->sets_policy && !has_no_choice(use->origin)) return &use->settings;
       found = &use->settings;
     }
   }

@@ -49,6 +49,7 @@ struct AddressUse {
   AddressOrigin origin = AddressOrigin::kConfiguration;
   AddressSettings settings;
   std::uint64_t expires_ns = 0;  // monotonic; 0: never
+  bool sets_policy = true;       // false: the settings apply only if no other entry has any
 
   friend bool operator==(const AddressUse&, const AddressUse&) = default;
 };

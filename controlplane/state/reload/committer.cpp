@@ -156,7 +156,8 @@ Result<Committer::Done> Committer::put(config::History& history, const Wish& wis
   auto notes = router_.check(checked->config);
   if (!notes) return std::unexpected(notes.error());
   for (const config::Diagnostic& warning : checked->warnings)
-    if (warning.key.starts_with("rules")) notes->push_back(warning.key + ": " + warning.message);
+    if (warning.key.starts_with("rules") || warning.key.starts_with("jobs"))
+      notes->push_back(warning.key + ": " + warning.message);
   if (wish.allows) {
     if (auto ok = wish.allows(checked->config, *notes); !ok) return std::unexpected(ok.error());
   }

@@ -185,7 +185,8 @@ std::vector<std::pair<Expression, AddressUse>> addresses_of(const config::Config
                                      capability.tenant.value_or(AddressUse::kAllTenants)),
                                  .origin = AddressOrigin::kConfiguration,
                                  .settings = settings,
-                                 .expires_ns = 0});
+                                 .expires_ns = 0,
+                                 .sets_policy = capability.sets_policy});
   }
   return uses;
 }

@@ -9,6 +9,7 @@
 #include <future>
 #include <iterator>
 
+#include "config/change/effects.hpp"
 #include "config/change/history.hpp"
 #include "config/change/takeover.hpp"
 #include "controlplane/state/reload/config_log.hpp"
@@ -46,6 +47,7 @@ Result<std::vector<std::string>> Reload::check(const config::Config& next) const
     return std::unexpected(ok.error());
   auto notes = lost_addresses(parts_.registry, now, next);
   std::ranges::move(unsealed_agents(parts_.registry, now, next), std::back_inserter(notes));
+  std::ranges::move(config::plaintext_tenant_notes(now, next), std::back_inserter(notes));
   return notes;
 }
 

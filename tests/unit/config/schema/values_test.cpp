@@ -117,7 +117,7 @@ TEST(Numbers, TakeBothEndsOfTheirRange) {
 
 TEST(Numbers, RefuseWhatIsBesideTheirRange) {
   for (const auto& number : numbers()) {
-    std::vector<std::string> bad{std::to_string(number.max + 1), "-1",  "1.5", "0x20", "12k", "''",
+    std::vector<std::string> bad{std::to_string(number.max + 1), "-1",  "1.5", "0x20", "12q", "''",
                                  "99999999999999999999999",      "many"};
     if (number.min > 0) bad.push_back(std::to_string(number.min - 1));
     std::string path = number.path;

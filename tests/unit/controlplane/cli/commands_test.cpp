@@ -508,8 +508,8 @@ TEST(CommandTable, EveryCommandHasATest) {
       "job payload", "job pause", "job resume",
       // tests/e2e/server/ and tests/e2e/dataplane-replace.sh
       "port disable", "port enable", "port capture", "dataplane replace",
-      // tests/e2e/gateway/gateway-setup.sh
-      "gateway show", "gateway set", "gateway unset",
+      // tests/e2e/gateway/gateway-setup.sh and settings.sh
+      "gateway show", "gateway set", "gateway unset", "gateway add", "gateway delete",
       // selector_test.cpp and tests/e2e/selectors.sh
       "selector import", "selector affected", "selector publish",
       // loadtest_test.cpp and tests/e2e/loadtest.sh

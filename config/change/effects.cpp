@@ -1,0 +1,116 @@
+#include "config/change/effects.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "config/change/candidate.hpp"
+#include "config/change/takeover.hpp"
+#include "config/load/memory_need.hpp"
+
+namespace sluice::config {
+namespace {
+
+// Agents have no defaults, and there may be very many.
+Node effective_settings(Config config) {
+  config.agents.clear();
+  for (Peer& peer : config.peers)
+    peer.agents.clear();
+  return document_of(show_yaml(config), {}).value_or(Node());
+}
+
+std::vector<ShownChange> indirect_changes(const Config& before, const Config& after,
+                                          const std::vector<ShownChange>& direct) {
+  std::set<std::string_view> edited;
+  for (const ShownChange& change : direct)
+    edited.insert(change.key);
+  auto changes = shown_changes(effective_settings(before), effective_settings(after));
+  std::erase_if(changes, [&](const ShownChange& change) {
+    // `config show` omits some defaults, so a key can appear or disappear without a change.
+    if (change.before == "-" || change.after == "-" || change.before.ends_with("(default)") ||
+        change.after.ends_with("(default)"))
+      return true;
+    std::string_view key = change.key;
+    while (!edited.contains(key) && key.contains('.'))
+      key = key.substr(0, key.rfind('.'));
+    return edited.contains(key);
+  });
+  return changes;
+}
+
+// A key that usually applies at once must wait if its value does not fit the running tables.
+void mark_waiting(const Config& before, const Config& after, Effects& effects) {
+  const Takeover takeover = take_over(before, after);
+  for (const Difference& difference : takeover.differences) {
+    for (auto* changes : {&effects.changes, &effects.indirect}) {
+      const auto change = std::ranges::find(*changes, difference.key, &ShownChange::key);
+      if (change != changes->end()) change->restart = difference.restart;
+    }
+  }
+}
+
+void note_default_policies(const Config& before, const Config& after,
+                           std::vector<std::string>& notes) {
+  for (const Capability& entry : after.capabilities) {
+    const auto was_set = [&](const Capability& old) {
+      return old.sets_policy && old.tenant == entry.tenant && old.address == entry.address;
+    };
+    if (!entry.sets_policy || entry.policy != Capability().policy ||
+        std::ranges::any_of(before.capabilities, was_set))
+      continue;
+    notes.push_back(
+        fmt::format("capabilities.{} sets the policy 'turn'; if you chose another with `sluice "
+                    "capability add`, repeat that policy in this entry",
+                    entry.address));
+  }
+}
+
+}  // namespace
+
+std::vector<std::string> plaintext_tenant_notes(const Config& before, const Config& after) {
+  const auto encrypts = [](const Tenant& tenant) { return tenant.seal != Seal::kOff; };
+  if (std::ranges::none_of(after.tenants, encrypts)) return {};
+  std::set<std::uint16_t> known;
+  for (const Tenant& tenant : before.tenants)
+    known.insert(tenant.id);
+  std::vector<std::string> notes;
+  for (const Tenant& tenant : after.tenants) {
+    if (encrypts(tenant) || known.contains(tenant.id)) continue;
+    notes.push_back(
+        fmt::format("calls of the new tenant {0} are not encrypted; to encrypt them, run `sluice "
+                    "config set tenants.{0}.seal offered`",
+                    tenant.name));
+  }
+  return notes;
+}
+
+Result<Effects> effects_of(const std::string& before, const std::string& after,
+                           const std::string& file) {
+  const auto old_document = document_of(before, file);
+  if (!old_document) return std::unexpected(old_document.error());
+  const auto new_document = document_of(after, "the candidate");
+  if (!new_document) return std::unexpected(new_document.error());
+  Effects effects{.changes = shown_changes(*old_document, *new_document)};
+  if (effects.changes.empty()) return effects;
+  const Checked old = check_text(before, file);
+  const Checked next = check_text(after, file);
+  if (!old.ok() || !next.ok()) return effects;
+  effects.indirect = indirect_changes(old.config, next.config, effects.changes);
+  mark_waiting(old.config, next.config, effects);
+  effects.notes = plaintext_tenant_notes(old.config, next.config);
+  note_default_policies(old.config, next.config, effects.notes);
+  if (mbuf_data_room(next.config) > mbuf_data_room(old.config)) {
+    effects.notes.emplace_back(
+        "the larger MTU needs a restart of sluice-dataplane, unless the dataplane was started with "
+        "such an MTU");
+  }
+  for (const Diagnostic& warning : next.warnings) {
+    if (std::ranges::count(old.warnings, warning.message, &Diagnostic::message) == 0)
+      effects.notes.push_back((warning.key.empty() ? "" : warning.key + ": ") + warning.message);
+  }
+  return effects;
+}
+
+}  // namespace sluice::config

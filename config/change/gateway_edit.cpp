@@ -1,0 +1,100 @@
+#include "config/change/gateway_edit.hpp"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "config/change/candidate.hpp"
+#include "config/change/rewrite.hpp"
+#include "config/schema/table_entry.hpp"
+
+namespace sluice::config {
+namespace {
+
+Node gateway_node(const Result<Node>& document) {
+  const Node* const section = document ? document->find("gateway") : nullptr;
+  return section != nullptr ? *section : Node();
+}
+
+}  // namespace
+
+Result<NamedKey> find_gateway_key(std::string_view name) {
+  if (name.starts_with("gateway.")) name.remove_prefix(name.find('.') + 1);
+  if (name.starts_with("sign-in.grants")) {
+    return fail(ErrorCode::kInvalidArgument,
+                "'grants' is a list of maps, which this command cannot change; use an editor");
+  }
+  auto key = find_key(name, {}, false, false, gateway_section());
+  if (!key || !key->info->has_keys()) return key;
+  return fail(ErrorCode::kInvalidArgument,
+              fmt::format("'{0}' has keys of its own; `sluice gateway show {0}` lists them", name));
+}
+
+Result<std::string> edit_gateway(std::string_view text, const std::string& file,
+                                 const GatewayEdit& edit) {
+  const std::string present = text.empty()
+                                  ? "# Change it with `sluice gateway set` or with an editor; see "
+                                    "sluice-gateway(8).\ngateway:\n  listen: " +
+                                        sluice::to_string(Gateway().listen) + "\n"
+                                  : std::string(text);
+  auto document = document_of(present, file);
+  if (!document) return std::unexpected(document.error());
+  Node section = gateway_node(document);
+  if (auto ok = edit(section); !ok) return std::unexpected(ok.error());
+  if (auto ok = put_value(*document, {"gateway"}, std::move(section)); !ok)
+    return fail(ok.error(), "cannot change " + file);
+  auto next = rewrite(present, *document);
+  if (!next) return fail(next.error(), "cannot change " + file);
+  if (const auto checked = parse_gateway(*next, file); !checked)
+    return std::unexpected(checked.error());
+  return next;
+}
+
+Result<std::string> change_gateway(std::string_view text, const std::string& file,
+                                   const GatewayChanges& changes) {
+  return edit_gateway(text, file, [&](Node& section) -> Status {
+    for (const auto& [name, given] : changes) {
+      const auto key = find_gateway_key(name);
+      if (!key) return std::unexpected(key.error());
+      const auto value = given ? literal_value(*key->info, *given) : Node();
+      if (!value) return std::unexpected(value.error());
+      if (auto ok = put_value(section, key->path, given ? std::optional(*value) : std::nullopt);
+          !ok)
+        return ok;
+    }
+    return {};
+  });
+}
+
+Effects gateway_effects(std::string_view before, std::string_view after, const std::string& file) {
+  Effects effects{.changes = shown_changes(gateway_node(document_of(before, file)),
+                                           gateway_node(document_of(after, file)),
+                                           UnknownKeys::kShown, gateway_section())};
+  const auto old = parse_gateway(before, file);
+  const auto next = parse_gateway(after, file);
+  if (!old || !next) return effects;
+  // The gateway applies all changes of a reload or none.
+  const std::string restart(
+      before.empty() || !gateway_restart_keys(*old, *next).empty() ? kGatewayUnit : "");
+  for (ShownChange& change : effects.changes)
+    change.restart = restart;
+  const auto old_keys = gateway_keys(*old);
+  const auto new_keys = gateway_keys(*next);
+  for (std::size_t i = 0; i < old_keys.size(); ++i) {
+    const GatewayKey& key = old_keys[i];
+    if (key.value != new_keys[i].value &&
+        std::ranges::count(effects.changes, key.name, &ShownChange::key) == 0)
+      effects.indirect.push_back({key.name, key.value, new_keys[i].value, restart});
+  }
+  for (const std::string& user : old->sign_in.blocked) {
+    if (std::ranges::count(next->sign_in.blocked, user) != 0) continue;
+    effects.notes.push_back(
+        fmt::format("{} is no longer blocked; `sluice gateway add sign-in.blocked USER` blocks a "
+                    "user and keeps the others",
+                    config::cited(user)));
+  }
+  return effects;
+}
+
+}  // namespace sluice::config
