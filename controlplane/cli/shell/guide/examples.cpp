@@ -57,6 +57,8 @@ constexpr Example kCommandExamples[] = {
     {"gateway set", "Change a limit", "sluice gateway set limits.agents 5000"},
     {"gateway set", "Change several keys at once, to serve HTTPS",
      "sluice gateway set listen=0.0.0.0:443 certificate=chain.pem key=key.pem"},
+    {"gateway add", "Block one more user", "sluice gateway add sign-in.blocked bob@example.com"},
+    {"gateway delete", "Unblock a user", "sluice gateway delete sign-in.blocked bob@example.com"},
     {"gateway unset", "Reset a limit", "sluice gateway unset limits.agents"},
     {"service", "Alert when 2 % of a service's calls fail",
      "sluice config add capabilities.orders error-percent=2\n"
@@ -200,8 +202,8 @@ constexpr Example kCommandExamples[] = {
      "sluice config set log.level debug\n"
      "sluice config diff\n"
      "sluice config commit"},
-    {"config show", "Show all settings; add a key such as log.level to show only that one",
-     "sluice config show"},
+    {"config show", "Show one setting", "sluice config show log.level"},
+    {"config show", "Show all settings", "sluice config show"},
     {"config check", "Check a file before you apply it", "sluice config check new.yaml"},
     {"config check", "Show what required encryption would break",
      "sluice config check --encryption required"},

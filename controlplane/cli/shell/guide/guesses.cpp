@@ -115,12 +115,13 @@ constexpr Redirection kRedirections[] = {
      "run 'sluice node leave' on the router that leaves, or 'sluice node force-leave NODE' for one "
      "that has failed"},
     {"node", "add join", "run 'sluice cluster join TOKEN' on the new router"},
-    {"gateway", "add enable restart reload disable",
+    {"gateway", "create enable restart reload disable",
      "'sluice setup --gateway' adds the gateway, and systemctl controls its unit, sluice-gateway"},
     {"gateway", "status",
      "'sluice doctor' checks the gateway, and 'sluice gateway show' lists its settings"},
     {"gateway user", "block unblock",
-     "the key sign-in.blocked lists the blocked users; see 'sluice gateway set --help'"},
+     "run 'sluice gateway add sign-in.blocked USER', or 'sluice gateway delete sign-in.blocked "
+     "USER' to unblock"},
     {"user", "",
      "programs get a pass from 'sluice pass create', and people sign in at the gateway"},
     {"dataplane controlplane", "status", "'sluice status' shows the state of both daemons"},

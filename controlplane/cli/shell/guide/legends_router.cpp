@@ -204,7 +204,7 @@ constexpr Legend kRouterLegends[] = {
     {"store usage", kStoreUsageTerms},
     {"store estimate", kEstimateTerms},
     {"config diff, config commit, config apply, config rollback, config history, port disable, "
-     "port enable, gateway set, gateway unset",
+     "port enable, gateway set, gateway add, gateway delete, gateway unset",
      kChangeTerms},
     {"config history", kRevisionTerms},
     {"config help", kSettingTerms},
