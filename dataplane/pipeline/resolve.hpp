@@ -83,13 +83,14 @@ inline void advance_resolve(Lane& lane, const Burst& burst) noexcept {
   if (burst.routes == nullptr) [[unlikely]]
     return;
   // Returns whether the cache has given some actions.
-  const auto advance = [&](Ends& ends) {
-    ends.is_followed =
-        lane.route_cache.advance(*burst.routes, ends.id.data(), ends.lookup, ends.action.data());
-    return ends.lookup.cached != 0;
+  const auto advance = [&](Ends& ends, std::uint64_t expected) {
+    lane.route_cache.advance(*burst.routes, ends.id.data(), ends.lookup, expected,
+                             ends.action.data());
+    ends.is_followed = ends.lookup.cached != 0;
+    return ends.is_followed;
   };
-  if (advance(batch.to)) follow_destinations(lane);
-  if (burst.guard && advance(batch.from)) follow_sources(lane);
+  if (advance(batch.to, batch.plain)) follow_destinations(lane);
+  if (burst.guard && advance(batch.from, batch.messages)) follow_sources(lane);
 }
 
 inline void finish_resolve(Lane& lane, const Burst& burst) noexcept {
@@ -98,7 +99,9 @@ inline void finish_resolve(Lane& lane, const Burst& burst) noexcept {
   const auto finish = [&](Ends& ends, std::uint64_t needed) {
     if (burst.routes == nullptr) [[unlikely]]
       return ends.action.fill(Action{});
-    lane.route_cache.finish(*burst.routes, ends.id.data(), ends.lookup, needed, ends.action.data());
+    const bool changed = lane.route_cache.finish(*burst.routes, ends.id.data(), ends.lookup, needed,
+                                                 ends.action.data());
+    if (changed) ends.is_followed = false;
   };
   finish(batch.to, batch.routed | batch.traced);
   if (burst.guard) finish(batch.from, batch.messages);

@@ -50,8 +50,8 @@ void RouteCache::InTables::scatter(const Routes& routes, Action* out) const noex
   each_bit(which, [&](std::size_t i) { out[i] = *next++; });
 }
 
-bool RouteCache::advance_cached(const Routes& routes, const Id* ids, Lookup& lookup,
-                                Action* out) const noexcept {
+void RouteCache::advance_cached(const Routes& routes, const Id* ids, Lookup& lookup,
+                                std::uint64_t expected, Action* out) const noexcept {
   const __m256i salt = salt_vector();
   // Stays only if every id is found: the kinds that are kept have this bit in common.
   std::uint64_t all = std::to_underlying(ActionKind::kAdjacency);
@@ -62,15 +62,18 @@ bool RouteCache::advance_cached(const Routes& routes, const Id* ids, Lookup& loo
     out[i] = Action::from_bits(bits);
     all &= bits;
   });
-  lookup.missed.begin(routes, ids, all != 0 ? 0 : find_empty(out, lookup.count) & lookup.cached);
+  lookup.absent = all != 0 ? 0 : find_empty(out, lookup.count) & lookup.cached;
+  lookup.missed.begin(routes, ids, (lookup.absent & expected) != 0 ? lookup.absent : 0);
   lookup.others.advance(routes);
-  return (lookup.missed.which | lookup.others.which) == 0;
 }
 
-void RouteCache::finish_cached(const Routes& routes, const Id* ids, Lookup& lookup,
+bool RouteCache::finish_cached(const Routes& routes, const Id* ids, Lookup& lookup,
                                std::uint64_t needed, Action* out) noexcept {
-  const std::uint64_t missed = lookup.missed.which & needed;
-  if (missed != 0) lookup.missed.advance(routes);
+  const std::uint64_t missed = lookup.absent & needed;
+  if (missed != 0) {
+    if (lookup.missed.which == 0) lookup.missed.begin(routes, ids, missed);
+    lookup.missed.advance(routes);
+  }
   lookup.others.finish(routes, out);
   if (missed != 0) lookup.missed.finish(routes, out);
   each_bit(missed, [&](std::size_t i) {
@@ -89,6 +92,7 @@ void RouteCache::finish_cached(const Routes& routes, const Id* ids, Lookup& look
     keys_.restart();  // copies for other ids may have replaced theirs
     senders_.restart();
   }
+  return (missed | lookup.others.which) != 0;
 }
 
 void RouteCache::keep(const Id& id, Action action) noexcept {

@@ -88,6 +88,7 @@ class RouteCache {
     bool resting;
     Kinds kinds;
     std::uint64_t cached;  // bit per id that is looked for in the cache
+    std::uint64_t absent;  // those of `cached` that have no copy
     std::array<const Set*, Routes::kMaxBurst> sets;
     InTables others;  // the ids without a bit in `cached`
     InTables missed;  // one step behind these
@@ -118,17 +119,20 @@ class RouteCache {
              });
   }
   // Stores the actions of the ids that are looked for in the cache; that of a miss is empty until
-  // finish(). Returns whether all ids have theirs already.
-  bool advance(const Routes& routes, const Id* ids, Lookup& lookup, Action* out) const noexcept {
-    if (lookup.cached != 0) return advance_cached(routes, ids, lookup, out);
+  // finish(). `expected` is a guess of what finish() will need. Misses of other ids alone, such as
+  // the tickets of heartbeats, do not begin a look-up in the tables.
+  void advance(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t expected,
+               Action* out) const noexcept {
+    if (lookup.cached != 0) return advance_cached(routes, ids, lookup, expected, out);
     routes.advance(lookup.count, lookup.others.lookup);
-    return false;
   }
-  // The action of an id without a bit in `needed` may stay empty.
-  void finish(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t needed,
+  // The action of an id without a bit in `needed` may stay empty. Returns whether it has stored
+  // any action.
+  bool finish(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t needed,
               Action* out) noexcept {
-    if (lookup.cached == 0) return routes.finish(ids, lookup.count, lookup.others.lookup, out);
-    finish_cached(routes, ids, lookup, needed, out);
+    if (lookup.cached != 0) return finish_cached(routes, ids, lookup, needed, out);
+    routes.finish(ids, lookup.count, lookup.others.lookup, out);
+    return true;
   }
   // Like Routes::lookup_burst().
   void look_up(const Routes& routes, const Id* ids, unsigned n, Action* out,
@@ -137,7 +141,7 @@ class RouteCache {
     begin(routes, ids, n, kinds, lookup);
     for (std::size_t first = 0; first < n; first += kAtOnce)
       prefetch(ids, first, lookup);
-    advance(routes, ids, lookup, out);
+    advance(routes, ids, lookup, first_bits(n), out);
     finish(routes, ids, lookup, first_bits(n), out);
   }
 
@@ -183,9 +187,9 @@ class RouteCache {
     const auto halves = static_cast<unsigned>(_mm256_movemask_pd(_mm256_castsi256_pd(same)));
     return set.action[kAction[halves]];
   }
-  void finish_cached(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t needed,
+  bool finish_cached(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t needed,
                      Action* out) noexcept;
-  bool advance_cached(const Routes& routes, const Id* ids, Lookup& lookup,
+  void advance_cached(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t expected,
                       Action* out) const noexcept;
   void keep(const Id& id, Action action) noexcept;
   void forget_changed(const RouteChanges& changes, std::uint64_t count) noexcept;

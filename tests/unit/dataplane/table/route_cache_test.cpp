@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <array>
 #include <numeric>
 #include <random>
 #include <vector>
@@ -168,6 +169,25 @@ TEST_F(RouteCacheTest, KeysGetANewTrialAfterThatOfAgents) {
   use_keys();
   look_up({7}, 1);
   EXPECT_TRUE(has_copy(7, true));
+}
+
+TEST_F(RouteCacheTest, FindsNeededRoutesWhateverWasExpected) {
+  const Routes& routes = *tables_->routes.load();
+  look_up({0});
+  std::uint32_t unused = 1;
+  for (std::uint64_t expected = 0; expected < 8; ++expected) {
+    for (std::uint64_t needed = 0; needed < 8; ++needed, unused += 2) {
+      const std::array ids = {id_of(0), id_of(unused), id_of(unused + 1)};  // one has a copy
+      std::array<Action, 3> found;
+      RouteCache::Lookup lookup;
+      cache_.begin(routes, ids.data(), ids.size(), {}, lookup);
+      cache_.prefetch(ids.data(), 0, lookup);
+      cache_.advance(routes, ids.data(), lookup, expected, found.data());
+      EXPECT_EQ(lookup.missed.which != 0, expected > 1);
+      EXPECT_EQ(cache_.finish(routes, ids.data(), lookup, needed, found.data()), needed > 1);
+      each_bit(needed, [&](std::size_t i) { EXPECT_EQ(found.at(i).udp_port(), 1000); });
+    }
+  }
 }
 
 TEST_F(RouteCacheTest, KeysAmongAgentsGetTheirPresentRoutesWhileItRests) {
