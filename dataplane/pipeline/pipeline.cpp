@@ -127,6 +127,9 @@ void Pipeline::receive_and_keep(std::uint16_t port, rte_mbuf** frames, unsigned 
 void Pipeline::send_kept() noexcept {
   dataplane::send_kept(*lane_);
 }
+bool Pipeline::gains_from_keeping() const noexcept {
+  return lane_->route_cache.resting();
+}
 void Pipeline::receive_dispatched(rte_mbuf** frames, unsigned n, std::uint64_t now_tsc) noexcept {
   process_mixed(*lane_, frames, n, now_tsc, Arrival::kDispatched);
 }

@@ -85,6 +85,9 @@ class Pipeline {
   void receive_and_keep(std::uint16_t port, rte_mbuf** frames, unsigned n,
                         std::uint64_t now_tsc) noexcept;
   void send_kept() noexcept;  // call it if no burst follows
+  // Returns whether the next burst will wait for the tables' memory. Otherwise, kept frames only
+  // take space in the first-level cache.
+  bool gains_from_keeping() const noexcept;
   // Like receive(), but for frames that another worker has received and counted (frames and bytes),
   // or that the manager has released from the hold queue. mbuf->port is the port on which each
   // frame was received.

@@ -134,7 +134,7 @@ unsigned Worker::Loop::poll_queues(std::uint64_t now_tsc) noexcept {
     }
     if (own == 0) continue;
     more = received == burst_;
-    if (more) {
+    if (more && pipeline_->gains_from_keeping()) {
       pipeline_->receive_and_keep(source.port, frames_.data(), own, now_tsc);
     } else {
       pipeline_->receive(source.port, frames_.data(), own, now_tsc);
