@@ -57,6 +57,12 @@ void note_default_policies(const Config& before, const Config& after,
     const auto was_set = [&](const Capability& old) {
       return old.sets_policy && old.tenant == entry.tenant && old.address == entry.address;
     };
+    if (!entry.sets_policy && std::ranges::any_of(before.capabilities, was_set)) {
+      notes.push_back(fmt::format(
+          "capabilities.{} has only thresholds, so it no longer overrides the policy of `sluice "
+          "capability add` or of another entry; set its policy to prevent that",
+          entry.address));
+    }
     if (!entry.sets_policy || entry.policy != Capability().policy ||
         std::ranges::any_of(before.capabilities, was_set))
       continue;
@@ -67,17 +73,31 @@ void note_default_policies(const Config& before, const Config& after,
   }
 }
 
+void note_deleted_tenants(const Config& before, const Config& after,
+                          std::vector<std::string>& notes) {
+  std::set<std::uint16_t> kept;
+  for (const Tenant& tenant : after.tenants)
+    kept.insert(tenant.id);
+  for (const Tenant& tenant : before.tenants) {
+    if (!kept.contains(tenant.id))
+      notes.push_back(
+          fmt::format("all agents and passes of tenant {} stop working; `sluice agent list "
+                      "--tenant {}` shows the agents",
+                      tenant.name, tenant.id));
+  }
+}
+
 }  // namespace
 
 std::vector<std::string> plaintext_tenant_notes(const Config& before, const Config& after) {
   const auto encrypts = [](const Tenant& tenant) { return tenant.seal != Seal::kOff; };
   if (std::ranges::none_of(after.tenants, encrypts)) return {};
-  std::set<std::uint16_t> known;
+  std::set<std::string_view> known;
   for (const Tenant& tenant : before.tenants)
-    known.insert(tenant.id);
+    known.insert(tenant.name);
   std::vector<std::string> notes;
   for (const Tenant& tenant : after.tenants) {
-    if (encrypts(tenant) || known.contains(tenant.id)) continue;
+    if (encrypts(tenant) || known.contains(tenant.name)) continue;
     notes.push_back(
         fmt::format("calls of the new tenant {0} are not encrypted; to encrypt them, run `sluice "
                     "config set tenants.{0}.seal offered`",
@@ -100,6 +120,7 @@ Result<Effects> effects_of(const std::string& before, const std::string& after,
   effects.indirect = indirect_changes(old.config, next.config, effects.changes);
   mark_waiting(old.config, next.config, effects);
   effects.notes = plaintext_tenant_notes(old.config, next.config);
+  note_deleted_tenants(old.config, next.config, effects.notes);
   note_default_policies(old.config, next.config, effects.notes);
   if (mbuf_data_room(next.config) > mbuf_data_room(old.config)) {
     effects.notes.emplace_back(

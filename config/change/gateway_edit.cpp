@@ -67,6 +67,21 @@ Result<std::string> change_gateway(std::string_view text, const std::string& fil
   });
 }
 
+Gateway reloadable_gateway(const Gateway& running, Gateway next) {
+  const bool switches_tls = running.certificate.empty() != next.certificate.empty();
+  if (switches_tls || running.listen != next.listen) next.url = running.url;
+  if (switches_tls) {
+    next.certificate = running.certificate;
+    next.key = running.key;
+  }
+  next.listen = running.listen;
+  next.behind_proxy = running.behind_proxy;
+  next.insecure = running.insecure;
+  next.router = running.router;
+  next.metrics_listen = running.metrics_listen;
+  return next;
+}
+
 Effects gateway_effects(std::string_view before, std::string_view after, const std::string& file) {
   Effects effects{.changes = shown_changes(gateway_node(document_of(before, file)),
                                            gateway_node(document_of(after, file)),
@@ -74,25 +89,28 @@ Effects gateway_effects(std::string_view before, std::string_view after, const s
   const auto old = parse_gateway(before, file);
   const auto next = parse_gateway(after, file);
   if (!old || !next) return effects;
-  // The gateway applies all changes of a reload or none.
-  const std::string restart(
-      before.empty() || !gateway_restart_keys(*old, *next).empty() ? kGatewayUnit : "");
-  for (ShownChange& change : effects.changes)
-    change.restart = restart;
+  const auto reloaded_keys = gateway_keys(reloadable_gateway(*old, *next));
   const auto old_keys = gateway_keys(*old);
   const auto new_keys = gateway_keys(*next);
   for (std::size_t i = 0; i < old_keys.size(); ++i) {
     const GatewayKey& key = old_keys[i];
-    if (key.value != new_keys[i].value &&
-        std::ranges::count(effects.changes, key.name, &ShownChange::key) == 0)
+    const std::string restart(
+        before.empty() || reloaded_keys[i].value != new_keys[i].value ? kGatewayUnit : "");
+    const auto change = std::ranges::find(effects.changes, key.name, &ShownChange::key);
+    if (change != effects.changes.end()) {
+      change->restart = restart;
+    } else if (key.value != new_keys[i].value) {
       effects.indirect.push_back({key.name, key.value, new_keys[i].value, restart});
+    }
   }
+  const auto is_new = [&](const std::string& user) {
+    return std::ranges::count(old->sign_in.blocked, user) == 0;
+  };
   for (const std::string& user : old->sign_in.blocked) {
     if (std::ranges::count(next->sign_in.blocked, user) != 0) continue;
-    effects.notes.push_back(
-        fmt::format("{} is no longer blocked; `sluice gateway add sign-in.blocked USER` blocks a "
-                    "user and keeps the others",
-                    config::cited(user)));
+    effects.notes.push_back(config::cited(user) + " is no longer blocked");
+    if (std::ranges::any_of(next->sign_in.blocked, is_new))
+      effects.notes.back() += "; `sluice gateway add sign-in.blocked USER` keeps the other users";
   }
   return effects;
 }

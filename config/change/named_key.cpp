@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "config/load/shorthand.hpp"
@@ -73,10 +74,21 @@ struct KeySearch {
     return {};
   }
 
+  bool has_key_in(const KeyInfo& root, std::string_view word) const {
+    const KeyInfo* info = &root;
+    for (const std::string& step : found.path)
+      info = info != nullptr ? info->find(step) : nullptr;
+    return info != nullptr && info->find(word) != nullptr;
+  }
+
   Status unknown_key(std::string_view word) const {
     if (found.info == &all_keys() && word == "gateway")
       return no_such(
           "the gateway has its own file; use `sluice gateway show` and `sluice gateway set`");
+    if (has_key_in(gateway_section(), word))
+      return no_such(fmt::format("'{}' is a key of the gateway; use `sluice gateway set`", word));
+    if (has_key_in(all_keys(), word))
+      return no_such(fmt::format("'{}' is a key of the router; use `sluice config set`", word));
     std::vector<std::string_view> known;
     for (const KeyInfo& key : found.info->keys)
       known.push_back(key.name);
@@ -177,22 +189,36 @@ Status check_key(const KeyInfo& key, const Node& value) {
   return no_such(fmt::format("{}: {}", key.name, checked.diagnostics.front().message));
 }
 
-// Whether a YAML 1.1 tool such as PyYAML might take this text for a boolean or a number.
+// Whether a YAML 1.1 tool such as PyYAML might take this text for a boolean, a number or a date.
 bool may_change_type(const std::string& text) {
   for (const char* word : {"yes", "no", "on", "off", "true", "false"})
     if (equal_ignoring_case(text, word)) return true;
-  return text.starts_with("0x") || (text.find_first_not_of("0123456789._") == std::string::npos &&
-                                    std::ranges::count(text, '.') < 2);
+  const bool is_date =
+      text.size() >= 10 && text[4] == '-' && text.find_first_not_of("0123456789-") >= 10;
+  const bool is_number = text.find_first_not_of("0123456789._eE+-") == std::string::npos &&
+                         text.find_first_of("0123456789") <= 1 && std::ranges::count(text, '.') < 2;
+  return is_date || is_number || text.starts_with("0x") || text.starts_with("0b");
+}
+
+// Unlike in a file, a tenant's name comes before another tenant's id, even if it is a number.
+void expand_typed(const KeyInfo& key, Node& value, const Node& document) {
+  if (key.name == "tenant" || key.name == "allow") {
+    for (Node& one : value.is_list() ? std::span(value.children) : std::span(&value, 1)) {
+      const Node* const id = find_value(document, {"tenants", one.text, "id"});
+      if (one.is_scalar() && id != nullptr) one.text = id->text;
+    }
+  }
+  expand_shorthand(key, value, document);
 }
 
 Result<Node> checked_value(const KeyInfo& key, Node value, const Node& document) {
-  expand_shorthand(key, value, document);
+  expand_typed(key, value, document);
+  if (auto ok = check_key(key, value); !ok) return std::unexpected(ok.error());
   // Earlier releases cannot read units, so commands write plain numbers.
   for (Node& one : value.is_list() ? std::span(value.children) : std::span(&value, 1)) {
     if (key.number) one.text = in_unit(key.unit, one.text);
     if (key.is_text) one.quoted = may_change_type(one.text);
   }
-  if (auto ok = check_key(key, value); !ok) return std::unexpected(ok.error());
   return value;
 }
 
@@ -200,6 +226,7 @@ Result<Node> checked_value(const KeyInfo& key, Node value, const Node& document)
 Node present_values(const Node& document, const NamedKey& key) {
   const Node* const old = find_value(document, key.path);
   Node list = old != nullptr && old->is_list() ? *old : Node{.kind = Node::Kind::kList};
+  if (old != nullptr && old->is_scalar()) list.children.push_back(text_node(old->text));
   expand_shorthand(*key.info, list, document);
   return list;
 }
@@ -219,17 +246,20 @@ std::string_view naming_key(const KeyInfo& list, std::string_view name) {
   return list.find("id") != nullptr && parse_id(name) ? "id" : "name";
 }
 
-// Returns the lowest number that no tenant has, for a new tenant.
+// Collects the tenant numbers that a node defines or refers to.
+void collect_tenants(const Node& node, std::set<std::string>& ids) {
+  for (const Node& child : node.children) {
+    if (child.key == "id" || child.key == "tenant" || node.key == "allow") ids.insert(child.text);
+    collect_tenants(child, ids);
+  }
+}
+
+// Returns the lowest unused number. A new tenant must not inherit the entries of a deleted one.
 std::string free_tenant(const Node& document) {
-  const Node* const tenants = find_value(document, {"tenants"});
-  const auto is_taken = [&](const std::string& id) {
-    return tenants != nullptr && std::ranges::any_of(tenants->children, [&](const Node& tenant) {
-             const Node* const own = tenant.find("id");
-             return own != nullptr && own->text == id;
-           });
-  };
+  std::set<std::string> taken;
+  collect_tenants(document, taken);
   int id = 1;
-  while (is_taken(std::to_string(id)))
+  while (taken.contains(std::to_string(id)))
     ++id;
   return std::to_string(id);
 }
@@ -280,8 +310,9 @@ Result<Node> literal_value(const KeyInfo& key, std::string_view text) {
   if (key.kind != KeyInfo::Kind::kValues)
     return checked_value(key, text_node(std::string(text)), {});
   std::vector<std::string> items;
+  if (is_in_brackets(text)) text = text.substr(1, text.size() - 2);
   while (!text.empty())
-    items.emplace_back(cut(text, ','));
+    items.emplace_back(trimmed(cut(text, ',')));
   return checked_value(key, list_of_texts(items), {});
 }
 
@@ -303,7 +334,7 @@ Status add_values(Node& document, const NamedKey& key, const Node& values) {
 
 Status remove_values(Node& document, const NamedKey& key, Node values) {
   Node list = present_values(document, key);
-  expand_shorthand(*key.info, values, document);
+  expand_typed(*key.info, values, document);
   for (const Node& value : values.children) {
     const auto removed = std::erase_if(list.children, [&](const Node& item) {
       const Node* const tenant = item.is_map() ? item.find("tenant") : nullptr;  // in `allow`

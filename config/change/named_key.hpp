@@ -28,7 +28,7 @@ Result<NamedKey> find_key(std::string_view text, const Node& document, bool may_
 // Checks a value and returns it as it is written in the file. Several words are a list.
 Result<Node> value_of_key(const KeyInfo& key, std::span<const std::string> words,
                           const Node& document);
-// The same for a text in which blanks and quotes have no meaning, and commas separate list items.
+// The same for a text in which quotes have no meaning, and only commas separate list items.
 Result<Node> literal_value(const KeyInfo& key, std::string_view text);
 // An item for a list from words such as "device=net_tap0". Its name comes from the path.
 Result<Node> new_item(const NamedKey& key, std::span<const std::string> words,

@@ -108,16 +108,23 @@ std::vector<ShownRevision> shown_revisions(const History& history) {
   return shown;
 }
 
-Result<std::vector<ShownChange>> changes_to(const History& history, std::uint32_t revision,
-                                            ComparedWith with, UnknownKeys unknown) {
+Result<ComparedTexts> texts_to(const History& history, std::uint32_t revision, ComparedWith with) {
   const auto wanted = history.read(revision);
   if (!wanted) return std::unexpected(wanted.error());
   const bool with_file = with == ComparedWith::kFile;
   const auto other = with_file ? Result<std::string>(history.text().value_or(""))
                                : text_before_revision(history, revision);
   if (!other) return std::unexpected(other.error());
-  const auto before = document_of(*other, with_file ? history.file() : "the revision before");
-  const auto after = document_of(wanted->text, fmt::format("revision {}", revision));
+  return ComparedTexts{*other, wanted->text};
+}
+
+Result<std::vector<ShownChange>> changes_to(const History& history, std::uint32_t revision,
+                                            ComparedWith with, UnknownKeys unknown) {
+  const auto texts = texts_to(history, revision, with);
+  if (!texts) return std::unexpected(texts.error());
+  const auto before = document_of(
+      texts->before, with == ComparedWith::kFile ? history.file() : "the revision before");
+  const auto after = document_of(texts->after, fmt::format("revision {}", revision));
   if (!before || !after) return std::unexpected(before ? after.error() : before.error());
   return shown_changes(*before, *after, unknown);
 }

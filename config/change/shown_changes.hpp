@@ -37,5 +37,11 @@ enum class ComparedWith : std::uint8_t { kFile, kRevisionBefore };
 // The changes that lead to this revision. kNotFound: it, or the one before it, is not kept.
 Result<std::vector<ShownChange>> changes_to(const History& history, std::uint32_t revision,
                                             ComparedWith with, UnknownKeys unknown);
+// Returns the two texts that changes_to() compares. They contain secrets.
+struct ComparedTexts {
+  std::string before;
+  std::string after;
+};
+Result<ComparedTexts> texts_to(const History& history, std::uint32_t revision, ComparedWith with);
 
 }  // namespace sluice::config

@@ -56,7 +56,7 @@ class Loader {
     if (!config_.rules_file.empty()) {
       rules_document_ =
           load_rules_file(located(config_.rules_file), read(config_.rules_file, kMaxFileBytes),
-                          report_, config_.file_rules);
+                          document_, report_, config_.file_rules);
       // A program that writes the file may have been interrupted.
       if (rules_document_ && rules_document_->is_null()) {
         report_.warn(

@@ -7,6 +7,7 @@
 #include <set>
 
 #include "config/load/rule_lines.hpp"
+#include "config/load/shorthand.hpp"
 #include "config/os/rule_program.hpp"
 #include "config/schema/value.hpp"
 #include "config/schema/yaml_hints.hpp"
@@ -101,14 +102,19 @@ class RuleChecks {
 }  // namespace
 
 std::optional<Node> load_rules_file(const std::string& path, const Result<std::string>& text,
-                                    Report& report, std::vector<ContentRule>& rules) {
+                                    const Node& configuration, Report& report,
+                                    std::vector<ContentRule>& rules) {
   if (!text) {
     report.add_in(path, {}, text.error().message());
     return std::nullopt;
   }
   Report own(path);
   auto document = parse_yaml(*text, own);
-  if (document) read_rules_file(*document, own, rules);
+  if (document) {
+    expand_shorthand(document->is_list() ? *all_keys().find("rules") : all_keys(), *document,
+                     configuration);
+    read_rules_file(*document, own, rules);
+  }
   resolve_rules(rules);
   report_foreign_blank(*text, own);
   Checked found;

@@ -21,7 +21,8 @@ void read_rules_file(const Node& document, Report& report, std::vector<ContentRu
 
 // Reads a rules file. Returns the file's document, or null if the file cannot be read at all.
 std::optional<Node> load_rules_file(const std::string& path, const Result<std::string>& text,
-                                    Report& report, std::vector<ContentRule>& rules);
+                                    const Node& configuration, Report& report,
+                                    std::vector<ContentRule>& rules);
 void resolve_rules(std::vector<ContentRule>& rules);
 
 // Reports an error at a key of a rule.

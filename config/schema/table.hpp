@@ -354,8 +354,8 @@ inline constexpr std::tuple kLimitsKeys{
          .unit = "ms"}},
     Key{"copies",
         &Limits::copies,
-        {.help = "Maximum number of recipients of a message that is sent to all members of a "
-                 "capability. If the capability has more members, the message is dropped.",
+        {.help = "Maximum number of recipients of a message that is sent to all replicas of a "
+                 "capability. If the capability has more replicas, the message is dropped.",
          .min = 1,
          .max = kMaxIndex}},
     Key{"reserved-percent",
@@ -392,14 +392,15 @@ inline constexpr std::tuple kCapabilityKeys{
          .word = "all"}},
     Key{"policy",
         &Capability::policy,
-        {.help = "How the member (replica) that gets a message is chosen. turn: round robin; hash: "
-                 "the same member for all messages with the same routing key; least: the less busy "
-                 "of two members; range: each member serves part of the range of routing keys.",
+        {.help =
+             "How the replica that gets a message is chosen. turn: round robin; hash: "
+             "the same replica for all messages with the same routing key; least: the less busy "
+             "of two replicas; range: each replica serves part of the range of routing keys.",
          .change = Change::kLive}},
     Key{"prefer",
         &Capability::prefer,
-        {.help = "Members that are preferred as long as one of them is reachable. local: members "
-                 "at this router; zone: members at routers with the same cluster.zone.",
+        {.help = "Replicas that are preferred as long as one of them is reachable. local: replicas "
+                 "at this router; zone: replicas at routers with the same cluster.zone.",
          .change = Change::kLive,
          .max_items = 2}},
     Key{"drain-s",
@@ -543,7 +544,7 @@ inline constexpr std::tuple kConfigKeys{
     List{"tenants", &Config::tenants, kTenantKeys,
          "The tenants, which are isolated from one another.", Change::kLive, kControlplane},
     List{"capabilities", &Config::capabilities, kCapabilityKeys,
-         "How members of individual capabilities are chosen; default: turn.", Change::kLive,
+         "How replicas of individual capabilities are chosen; default: turn.", Change::kLive,
          kControlplane},
     List{"agents", &Config::agents, kAgentKeys, "Static agents, which do not register themselves.",
          Change::kLive, kControlplane},

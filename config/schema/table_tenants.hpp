@@ -63,7 +63,7 @@ inline constexpr std::tuple kTenantKeys{
          .change = Change::kLive}},
     Key{"seal-readable",
         &Tenant::seal_readable,
-        {.help = "Sealed payloads are authenticated but not encrypted, so that the patterns of "
+        {.help = "Payloads are authenticated but not encrypted, so that the patterns of "
                  "content rules can read them. With 'seal: offered', such a rule implies this.",
          .change = Change::kLive}},
     Key{"jobs",
@@ -76,8 +76,8 @@ inline constexpr std::tuple kTenantKeys{
         &Tenant::allow,
         {.help =
              "Other tenants whose agents this tenant may address. With {tenant: 2, capabilities: "
-             "['translate/**']}, their agents are members only of these capabilities; with a "
-             "plain number, of all. The tenant's own members always come first.",
+             "['translate/**']}, their agents are replicas only of these capabilities; with a "
+             "plain number, of all. The tenant's own replicas always come first.",
          .change = Change::kLive,
          .min = 1,
          .max = 65535}},

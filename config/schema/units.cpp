@@ -53,6 +53,11 @@ std::optional<double> in_units(std::string_view text, std::span<const Unit> unit
   return value < 9e18 ? std::optional(value) : std::nullopt;
 }
 
+bool has_unit(std::string_view text) {
+  return !text.empty() && std::isdigit(static_cast<unsigned char>(text[0])) != 0 &&
+         std::isalpha(static_cast<unsigned char>(text.back())) != 0;
+}
+
 }  // namespace
 
 Result<std::uint64_t> parse_count(std::string_view text) {
@@ -60,9 +65,10 @@ Result<std::uint64_t> parse_count(std::string_view text) {
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), whole);
   if (error == std::errc{} && end == text.data() + text.size()) return whole;
   const auto value = in_units(text, kCounts);
-  if (!value || *value != std::floor(*value))
+  // A decimal such as 4.1 has no exact binary form.
+  if (!value || std::abs(*value - std::round(*value)) > *value * 1e-15)
     return is_not(text, "a number such as 1000, 10k or 2M");
-  return static_cast<std::uint64_t>(*value);
+  return static_cast<std::uint64_t>(std::round(*value));
 }
 
 Result<std::uint64_t> parse_bytes(std::string_view text) {
@@ -77,10 +83,16 @@ Result<std::chrono::nanoseconds> parse_duration(std::string_view text) {
   return std::chrono::nanoseconds(std::llround(*value));
 }
 
+std::string_view unit_hint(std::string_view unit, const std::string& text) {
+  if (!has_unit(text) || in_unit(unit, text) != text) return {};
+  if (unit.starts_with("MiB")) return "; the units are M, G and T, as in 25G";
+  if (unit == "s" || unit == "ms" || unit == "us")
+    return "; the units are us, ms, s, m, h and d, as in 90m";
+  return {};
+}
+
 std::string in_unit(std::string_view unit, const std::string& text) {
-  const bool has_unit = !text.empty() && std::isdigit(static_cast<unsigned char>(text[0])) != 0 &&
-                        std::isalpha(static_cast<unsigned char>(text.back())) != 0;
-  if (!has_unit) return text;
+  if (!has_unit(text)) return text;
   const auto whole = [&](std::uint64_t value, std::uint64_t step) {
     return value % step == 0 ? std::to_string(value / step) : text;
   };

@@ -22,5 +22,7 @@ Result<std::chrono::nanoseconds> parse_duration(std::string_view text);
 
 // Converts 2s, 512M or 10k to a whole number of a key's unit. Returns other texts unchanged.
 std::string in_unit(std::string_view unit, const std::string& text);
+// Returns the end of an error message for a text whose unit does not fit, or else an empty text.
+std::string_view unit_hint(std::string_view unit, const std::string& text);
 
 }  // namespace sluice::config

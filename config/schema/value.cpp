@@ -130,7 +130,7 @@ void read_number(const Place& place, const Node& node, const Rule& rule, T& out)
   if (text == nullptr) return;
   if (!rule.word.empty() && equal_ignoring_case(*text, rule.word)) return;  // keeps the default
   const auto value = number_in(rule, in_unit(rule.unit, *text));
-  if (!value) return refuse(place, node, number_allowed(rule));
+  if (!value) return refuse(place, node, number_allowed(rule).append(unit_hint(rule.unit, *text)));
   out = static_cast<T>(*value);
 }
 

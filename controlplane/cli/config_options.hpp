@@ -40,8 +40,7 @@ inline constexpr Parameter kGatewayValues[] = {
      "only commas separate the items of a list"},
     kSetKey[1]};
 inline constexpr Parameter kGatewayItems[] = {
-    {"KEY", Kind::kConfigKey,
-     "a list such as sign-in.blocked or origins; write KEY=VALUE if an item contains blanks"},
+    {"KEY", Kind::kConfigKey, "a list such as sign-in.blocked or origins"},
     {"VALUE", Kind::kConfigValue, "items of the list", true, true}};
 inline constexpr Parameter kGatewayNames[] = {
     {"KEY", Kind::kConfigKey, "setting to reset, such as limits.agents", false, true}};

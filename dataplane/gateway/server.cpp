@@ -14,6 +14,7 @@
 #include <csignal>
 #include <deque>
 
+#include "config/change/gateway_edit.hpp"
 #include "config/process/log.hpp"
 #include "config/process/log_records.hpp"
 #include "dataplane/gateway/certificate.hpp"
@@ -558,12 +559,11 @@ void Loop::follow_users_pass() {
 // A certificate that clients refuse never replaces one that they accept.
 Status Loop::reload() {
   auto next = config::load_gateway(file_);
-  auto tls = next ? tls_for(*next) : std::unexpected(next.error());
+  if (!next) return std::unexpected(next.error());
+  const auto waiting = config::gateway_restart_keys(settings_, *next);
+  next = config::reloadable_gateway(settings_, *next);
+  auto tls = tls_for(*next);
   if (!tls) return std::unexpected(tls.error());
-  if (const auto keys = config::gateway_restart_keys(settings_, *next); !keys.empty()) {
-    return fail(ErrorCode::kInvalidArgument,
-                "changes to '" + keys.front() + "' take effect only with a restart");
-  }
   const CertificateVerdict before = judge(tls_, *next);
   const CertificateVerdict after = judge(*tls, *next);
   if (before.wrong_dates.empty() && !after.wrong_dates.empty())
@@ -579,6 +579,9 @@ Status Loop::reload() {
   use(std::move(*tls));
   apply_sign_in(*std::move(pass));
   fit_descriptors(settings_.limits);
+  if (!waiting.empty())
+    return fail(ErrorCode::kInvalidArgument,
+                "changes to '" + waiting.front() + "' take effect only with a restart");
   spdlog::info("event=reloaded url={}", settings_.url);
   return {};
 }

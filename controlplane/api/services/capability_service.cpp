@@ -113,7 +113,7 @@ void CapabilityService::fill(const Id& id, api::CapabilityAddress& to) const {
     to.set_address(booked->expression.text());
     const std::uint64_t now_ns = monotonic_ns();
     for (const AddressUse& use : booked->uses)
-      fill_use(use, now_ns, *to.add_uses());
+      if (use.sets_policy || booked->uses.size() == 1) fill_use(use, now_ns, *to.add_uses());
   }
 }
 

@@ -17,6 +17,7 @@
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/config/router_network.hpp"
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 
 namespace sluice::cli {
@@ -28,7 +29,7 @@ constexpr std::chrono::minutes kReloadTakes{15};
 std::string render_check(const api::CheckConfigReply& r, const Paint& paint) {
   std::string text;
   for (const auto& d : r.diagnostics())
-    text += printable(d.text()) + '\n';
+    text += reworded(d.text()) + '\n';
   if (r.more() != 0) text += fmt::format("and {} more\n", r.more());
   // Warnings are shown only for a valid file, but whoever plans to seal needs all at once.
   if (!r.ok() && r.seal().empty()) return text;
@@ -39,7 +40,7 @@ std::string render_check(const api::CheckConfigReply& r, const Paint& paint) {
                             : ", also with 'seal: " + printable(r.seal()) + "'");
   }
   for (const auto& d : r.warnings())
-    text += fmt::format("{}: {}\n", paint.warn("warning"), printable(d.text()));
+    text += fmt::format("{}: {}\n", paint.warn("warning"), reworded(d.text()));
   if (r.differences().empty()) return text;
   return text + "differences from the configuration in effect:\n" +
          difference_lines(r.differences(), r.file());

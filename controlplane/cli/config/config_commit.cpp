@@ -14,6 +14,7 @@
 #include "controlplane/cli/config/config_commit.hpp"
 #include "controlplane/cli/config/this_router.hpp"
 #include "controlplane/cli/shell/context.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/text_file.hpp"
@@ -34,7 +35,7 @@ std::string render_commit(const api::CommitConfigReply& r, const Paint& paint) {
                         : fmt::format("revision {} is {}\n", r.revision(), paint.good("in effect"));
   text += difference_lines(r.differences(), r.file(), r.restarting());
   for (const auto& note : r.notes())
-    text += fmt::format("{}: {}\n", paint.warn("warning"), printable(note));
+    text += fmt::format("{}: {}\n", paint.warn("warning"), reworded(note));
   if (r.confirm_by_ns() != 0) {
     text += paint.warn(fmt::format("run `sluice config confirm` by {}; otherwise the previous "
                                    "configuration is restored",
@@ -297,7 +298,13 @@ Outcome config_rollback(Context& c) {
     api::RollBackConfigRequest request;
     request.set_revision(wanted);
     request.set_keys(c.args.has("keys"));
-    return let_commit(c, std::move(request));
+    const History file(router->file);
+    const auto before = file.text();
+    auto done = let_commit(c, std::move(request));
+    if (!done || !before || c.json) return done;
+    const auto undone = config::effects_of(*before, file.text().value_or(*before), router->file);
+    if (undone && !undone->changes.empty()) c.print(text_of(*undone, c.paint));
+    return done;
   }
   History history(router->file);
   const auto lock = history.lock();

@@ -36,20 +36,20 @@ void print_revisions(Context& c, const std::string& file, const ShownRevisions& 
                         : table.text(c.paint));
 }
 
-void print_revision(Context& c, std::uint32_t number, const std::vector<ShownChange>& changes) {
+void print_revision(Context& c, std::uint32_t number, const config::Effects& effects) {
   const bool own = c.args.has("changes");
   if (c.json) {
     JsonWriter json;
     json.begin_object().member("revision", number);
-    write_json(config::Effects{changes}, json);
+    write_json(effects, json);
     c.print(json.end_object().take());
-  } else if (changes.empty()) {
+  } else if (effects.changes.empty()) {
     c.print(fmt::format("revision {} has the same settings as {}\n", number,
                         own ? "the one before it" : "the file"));
   } else {
     c.print((own ? fmt::format("revision {} has changed:\n", number)
                  : fmt::format("`sluice config rollback {}` would change:\n", number)) +
-            text_of(config::Effects{changes}, c.paint));
+            text_of(effects, c.paint));
   }
 }
 
@@ -63,7 +63,7 @@ Outcome history_from_router(Context& c, std::uint32_t number) {
     std::vector<ShownChange> changes;
     for (const auto& change : reply->changes())
       changes.push_back({change.key(), change.before(), change.after(), change.restart()});
-    print_revision(c, number, changes);
+    print_revision(c, number, {changes});
     return kDone;
   }
   ShownRevisions all;
@@ -101,9 +101,11 @@ Outcome config_history(Context& c) {
   }
   const auto with =
       c.args.has("changes") ? config::ComparedWith::kRevisionBefore : config::ComparedWith::kFile;
-  const auto changes = config::changes_to(history, number, with, config::UnknownKeys::kShown);
-  if (!changes) return std::unexpected(changes.error());
-  print_revision(c, number, *changes);
+  const auto texts = config::texts_to(history, number, with);
+  if (!texts) return std::unexpected(texts.error());
+  const auto effects = config::effects_of(texts->before, texts->after, history.file());
+  if (!effects) return std::unexpected(effects.error());
+  print_revision(c, number, *effects);
   return kDone;
 }
 

@@ -19,6 +19,12 @@ Result<std::vector<Assignment>> assignments_of(const Invocation& args) {
   std::vector<Assignment> all;
   for (const std::string& word : words) {
     const std::size_t sign = word.find('=');
+    if (sign == std::string::npos && !all.empty()) {  // The word may be a secret.
+      return fail(ErrorCode::kInvalidArgument,
+                  fmt::format("the argument after the value of '{}' is not KEY=VALUE; quote a "
+                              "value that has blanks",
+                              printable(all.back().key)));
+    }
     if (sign == std::string::npos) {
       return fail(
           ErrorCode::kInvalidArgument,

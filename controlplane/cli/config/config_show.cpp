@@ -31,7 +31,8 @@ std::string section_text(std::string_view text, std::string_view name) {
   return lines;
 }
 
-// The router omits keys that are not set, and some that have their defaults.
+// The router omits keys that are not set, and some that have their defaults. An omitted policy is
+// chosen elsewhere.
 Node omitted_value(const KeyInfo& key) {
   Node value{.key = std::string(key.name)};
   if (key.kind == KeyInfo::Kind::kSection) {
@@ -40,7 +41,7 @@ Node omitted_value(const KeyInfo& key) {
       value.children.push_back(omitted_value(inner));
   } else if (key.kind != KeyInfo::Kind::kValue) {
     value.kind = Node::Kind::kList;
-  } else if (key.fallback != "none" && !key.fallback.contains(' ')) {
+  } else if (key.name != "policy" && key.fallback != "none" && !key.fallback.contains(' ')) {
     value.kind = Node::Kind::kScalar;
     value.text = key.fallback;
   }

@@ -1,12 +1,16 @@
 // gateway show, set, add, delete, unset: the file of sluice-gateway. They need no router.
+#include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
+#include <chrono>
 #include <filesystem>
+#include <thread>
 
 #include "config/change/gateway_edit.hpp"
 #include "config/os/read_file.hpp"
@@ -46,8 +50,20 @@ Status replace(const std::string& path, const std::string& text) {
   return fail(ErrorCode::kUnavailable, "cannot make " + path + " readable for the gateway");
 }
 
+// The file itself is replaced, so concurrent commands take turns by its directory. Any user can
+// lock that, so the wait is limited.
+UniqueFd await_turn(const std::string& path) {
+  UniqueFd lock(::open(beside(path, ".").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  for (int tries = 0; tries < 1000; ++tries) {
+    if (!lock || ::flock(lock.get(), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) break;
+    std::this_thread::sleep_for(std::chrono::milliseconds(10));
+  }
+  return lock;
+}
+
 Outcome change(Context& c, const config::GatewayEdit& edit) {
   const std::string path = path_for(c);
+  const UniqueFd lock = await_turn(path);
   const auto text = exists(path) ? config::read_file(path, 1 << 20) : std::string();
   if (!text) return std::unexpected(text.error());
   const auto next = config::edit_gateway(*text, path, edit);
@@ -74,7 +90,10 @@ Outcome change(Context& c, const config::GatewayEdit& edit) {
     c.print(text_of(effects, c.paint, "after a reload of sluice-gateway"));
   if (c.json) {
     JsonWriter json;
-    json.begin_object().member("file", path).member("changed", *next != *text);
+    json.begin_object()
+        .member("file", path)
+        .member("changed", *next != *text)
+        .member("dry_run", is_dry_run);
     write_json(effects, json);
     c.print(json.member("needs_restart", !is_live).end_object().take());
   } else if (*next == *text) {
@@ -84,6 +103,9 @@ Outcome change(Context& c, const config::GatewayEdit& edit) {
   } else if (config::lacks_kernel(beside(path, "sluice.yaml"))) {
     c.print(
         fmt::format("changed {}\nRestart `sluice dev` to apply this change\n", printable(path)));
+    if (before && before->listen != after->listen)
+      c.print(fmt::format("Add --listen {}, because `sluice dev` sets this key at each start\n",
+                          to_string(after->listen)));
   } else {
     c.print(fmt::format("changed {}\nTo apply this change, run: systemctl {} sluice-gateway\n",
                         printable(path), is_live ? "reload" : "restart"));
@@ -106,9 +128,13 @@ Status assign(config::Node& section, const Assignment& given, Action action) {
   if (!key) return std::unexpected(key.error());
   if (action != Action::kSet && key->info->kind != config::KeyInfo::Kind::kValues)
     return wrong_usage(given.key + " is not a list; use `sluice gateway set` or `unset`");
-  // Scripts rely on KEY=VALUE to keep blanks, as in the name of a user.
-  const auto value = given.is_joined ? config::literal_value(*key->info, given.words.front())
-                                     : config::value_of_key(*key->info, given.words, section);
+  // Scripts rely on KEY=VALUE to keep blanks, and the name of a user can contain some.
+  const bool is_literal = given.is_joined || key->info->name == "blocked";
+  std::string text;
+  for (const std::string& word : given.words)
+    text += (text.empty() || text.ends_with(',') ? "" : ",") + word;
+  const auto value = is_literal ? config::literal_value(*key->info, text)
+                                : config::value_of_key(*key->info, given.words, section);
   if (!value) return fail(value.error().code(), value.error().message(), ErrorSource::kConfig);
   if (action == Action::kSet) return config::put_value(section, key->path, *value);
   return action == Action::kAdd ? config::add_values(section, *key, *value)
@@ -135,8 +161,9 @@ Outcome gateway_show(Context& c) {
   }
   const auto gateway = config::load_gateway(path);
   if (!gateway) return std::unexpected(gateway.error());
-  const auto wanted =
-      config::find_key(c.args.text("KEY"), {}, false, false, config::gateway_section());
+  std::string given = c.args.text("KEY");
+  if (given.starts_with("gateway.")) given.erase(0, given.find('.') + 1);
+  const auto wanted = config::find_key(given, {}, false, false, config::gateway_section());
   if (!wanted) return std::unexpected(wanted.error());
   const auto is_wanted = [&](const std::string& name) {
     return wanted->path.empty() ||
@@ -182,7 +209,8 @@ Outcome gateway_add(Context& c) {
 }
 
 Outcome gateway_delete(Context& c) {
-  if (!c.args.has("VALUE") && !c.args.text("KEY").contains('=')) return gateway_unset(c);
+  if (!c.args.has("VALUE") && !c.args.text("KEY").contains('='))
+    return wrong_usage("name the items to delete; `sluice gateway unset KEY` resets the whole key");
   return gateway_file::assign_all(c, gateway_file::Action::kRemove);
 }
 

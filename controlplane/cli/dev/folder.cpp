@@ -174,10 +174,12 @@ Status Folder::take(const std::string& path) {
     if (errno != EAGAIN && errno != EACCES) return unusable("dir", path, errno);
     // The one before may be about to end.
     if (tries == kTries || (tries > kTries / 10 && is_locked(lock_, kIsReady))) {
-      return fail(ErrorCode::kAlreadyExists,
-                  fmt::format("a router is already running in {}; use it with 'sluice dev --env', "
-                              "or specify another directory with --dir",
-                              path));
+      return fail(
+          ErrorCode::kAlreadyExists,
+          fmt::format(
+              "a router is already running in {0}; use it with 'sluice dev --env --dir {0}', "
+              "or specify another directory with --dir",
+              path));
     }
     std::this_thread::sleep_for(std::chrono::milliseconds(10));
   }

@@ -207,7 +207,7 @@ const AddressUse* AddressBook::find(const Id& address, std::uint16_t tenant,
 }
 
 // Returns the settings for a tenant: the first of its own entries, or else of those for all
-// tenants. Agents that ask for an expression, and other routers, specify no settings, so their
+// tenants. Agents, other routers and entries with only thresholds specify no settings, so their
 // entries count only if there are no others.
 const AddressSettings* AddressBook::settings(const Id& address, std::uint16_t tenant) const {
   const BookedAddress* booked = find(address);

@@ -33,11 +33,15 @@ check "and cannot be applied" refused 'buffers' ask config apply "$work/small.ya
 
 # ---- The gateway.
 like "a value can have a unit" "$(edit set limits.idle-s 2m)" 'limits.idle-s +75 \(default\) +120 +after a reload'
-edit set 'sign-in.blocked=Ann Lee,bob' >/dev/null
-edit add sign-in.blocked eve >/dev/null
-edit delete sign-in.blocked bob >/dev/null
+edit set 'sign-in.blocked=Bob Lee' >/dev/null
+edit add sign-in.blocked 'Ann Lee' eve >/dev/null
+edit delete sign-in.blocked 'Bob Lee' >/dev/null
+check "deleting needs an item" refused 'name the items' edit delete sign-in.blocked
 like "replacing a list names what it loses" "$(edit set sign-in.blocked=joe --dry-run)" "'eve' is no longer blocked"
 is "the other commands keep the rest of the list" "$(edit show sign-in.blocked)" 'Ann Lee,eve'
+edit set 'sign-in.blocked=[]' >/dev/null
+seq 8 | xargs -P 8 -n 1 "$sluice" gateway add --file "$work/g.yaml" sign-in.blocked >/dev/null
+is "concurrent commands lose no item" "$(edit show sign-in.blocked | tr , '\n' | sort | xargs)" "$(seq 8 | xargs)"
 like "a missing comma is pointed out" "$(edit set 'sign-in.blocked=a@x b@x' 2>&1)" 'separate users with commas'
 is "completion works" "$(completes 'set limits.dr'; completes 'set audit a'; completes 'set url=x audit=o')" \
   $'limits.drain-s\nall\noff'
@@ -45,6 +49,9 @@ kill -HUP "${pid_of[g]}"
 check "a reload applies these changes" wait_for logged g event=reloaded
 like "another address needs a restart" "$(edit set listen 127.0.0.1:7681)" \
   'url .*\(indirect\) +after a restart of sluice-gateway'
+edit add origins https://app.example >/dev/null
 kill -HUP "${pid_of[g]}"
 check "and the gateway agrees" wait_for logged g 'event=reload_failed.*listen'
+like "but applies the other changes" "$(curl -si -X OPTIONS -H 'Origin: https://app.example' \
+  -H 'Access-Control-Request-Method: POST' http://127.0.0.1:7680/any/echo)" 'Allow-Origin: https://app.example'
 finish

@@ -3,8 +3,12 @@
 
 import {reworded} from './format.js';
 
-const EXPLANATIONS = new Set(['problem', 'message', 'remedy', 'why', 'text']);
-const revive = (key, value) => (EXPLANATIONS.has(key) && typeof value === 'string' ? reworded(value) : value);
+// A message or text without a remedy may come from an application, and stays as it is.
+function revive(key, value) {
+  const isExplanation = ['problem', 'remedy', 'why'].includes(key) ||
+    (['message', 'text'].includes(key) && 'remedy' in this);
+  return isExplanation && typeof value === 'string' ? reworded(value) : value;
+}
 
 const memory = new Map();
 // A proxy can put the consoles of several routers below one origin, and each has its own secret.

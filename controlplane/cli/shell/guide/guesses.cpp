@@ -122,6 +122,9 @@ constexpr Redirection kRedirections[] = {
     {"gateway user", "block unblock",
      "run 'sluice gateway add sign-in.blocked USER', or 'sluice gateway delete sign-in.blocked "
      "USER' to unblock"},
+    {"audit", "",
+     "'sluice config history' shows who changed what, and the daemons' logs record commands; the "
+     "gateway logs calls as its key 'audit' says"},
     {"user", "",
      "programs get a pass from 'sluice pass create', and people sign in at the gateway"},
     {"dataplane controlplane", "status", "'sluice status' shows the state of both daemons"},

@@ -123,7 +123,7 @@ bool is_misunderstood(Kind kind, const std::string& value, std::string_view mess
 std::string option_meant(const Command* command, std::string_view typed, std::string_view value) {
   const std::string name =
       lower_case(typed.substr(std::min(typed.find_first_not_of('-'), typed.size())));
-  if (value == "json" || name == "j" || name == "format") return "--json";
+  if (value == "json" || value == "yaml" || name == "j" || name == "format") return "--json";
   if (name == "help" || find_option(command, name) != nullptr) return "--" + name;
   if (command == nullptr) return name == "v" ? "--version" : "";
   for (const OptionGuess& guess : kOptionGuesses) {
@@ -196,10 +196,13 @@ std::string failure_hint(const Invocation& args, const Error& error) {
   const std::string value = args.text(first.name);
   if (is_misplaced_file(command, value)) return std::string(kFileAdvice);
   if (message.contains("sluice ") || lower_case(message).contains("did you mean")) return {};
+  if (message.contains("; it may offer"))
+    return "'sluice pass create SERVICE --offer CAPABILITY' makes a pass that allows it";
+  if (message.contains("has been revoked")) return "'sluice pass create' makes a new pass";
   // The argument may have been meant as a verb, as in "revoke list".
   std::string hint = command.verb.empty() ? command_hint(args.noun, value) : "";
-  const bool is_unknown =
-      error.code() == ErrorCode::kNotFound || message.contains("unknown destination");
+  const bool is_unknown = error.code() == ErrorCode::kNotFound ||
+                          message.contains("unknown destination") || message.contains("has no job");
   if (hint.empty() && is_unknown && !value.empty() && message.contains(value))
     hint = listing_hint(command, first.kind);
   if (!hint.empty()) return hint;

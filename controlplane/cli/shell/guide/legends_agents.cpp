@@ -76,7 +76,7 @@ constexpr Term kCapabilityTerms[] = {
     {"POLICY",
      "turn: round robin; hash: sticky by routing key; least: the less busy of two replicas; range: "
      "by ranges of routing keys"},
-    {"TENANT", "the senders to which the policy applies"},
+    {"TENANT", "the senders to which the policy applies; all does not give other tenants access"},
     {"CHOSEN BY",
      "who set the policy: the configuration, a command, an agent or another router; -: nobody, so "
      "it is the default"}};

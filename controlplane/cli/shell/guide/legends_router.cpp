@@ -158,8 +158,10 @@ constexpr Term kEstimateTerms[] = {
      "with --caches: a cache, its share of the cache memory, and its capacity"},
     {"HITS", "the expected share of lookups that the cache answers"}};
 constexpr Term kChangeTerms[] = {
-    {"KEY, BEFORE, AFTER", "a changed setting, with its old and new value"},
-    {"TAKES EFFECT", "at once, or after the restart that is named"}};
+    {"KEY, BEFORE, AFTER",
+     "a changed setting, with its old and new value; (indirect) marks a default that follows "
+     "another setting"},
+    {"TAKES EFFECT", "at once, or after the reload or restart that is named"}};
 constexpr Term kRevisionTerms[] = {
     {"REVISION", "the number for 'sluice config rollback'"},
     {"TIME, BY, HOW", "when, by whom and with which command it was made"},
@@ -203,7 +205,8 @@ constexpr Legend kRouterLegends[] = {
     {"store status", kStoreTerms},
     {"store usage", kStoreUsageTerms},
     {"store estimate", kEstimateTerms},
-    {"config diff, config commit, config apply, config rollback, config history, port disable, "
+    {"config set, config add, config delete, config merge, config diff, config commit, config "
+     "apply, config rollback, config history, port disable, "
      "port enable, gateway set, gateway add, gateway delete, gateway unset",
      kChangeTerms},
     {"config history", kRevisionTerms},

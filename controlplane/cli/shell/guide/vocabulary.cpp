@@ -29,6 +29,8 @@ constexpr Renaming kOldPhrases[] = {
     {"next members", "next replicas"},
     {"members of each", "replicas of each"},
     {"seal (encrypt)", "encrypt"},
+    {"sealed calls", "encrypted calls"},
+    {"has no member;", "has no replica;"},
     {"cannot seal", "cannot encrypt"},
 };
 

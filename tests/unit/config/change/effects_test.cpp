@@ -180,6 +180,12 @@ TEST(Effects, AThresholdAloneSetsNoPolicy) {
   }
 }
 
+TEST(Effects, AnEntryThatStopsSettingThePolicyGetsANote) {
+  const auto effects = effects_of(with_top("capabilities: [{address: a}]"),
+                                  with_top("capabilities: [{address: a, slow-factor: 2}]"), "f");
+  EXPECT_THAT(effects.value().notes, ElementsAre(HasSubstr("no longer overrides")));
+}
+
 TEST(Effects, SizesWithWhichNoMachineStartsAreAnError) {
   EXPECT_TRUE(with_sizes_required(check_text(kSmallest, "f")).ok());
   EXPECT_FALSE(with_sizes_required(check_text(with_dataplane("mbufs: 1024"), "f")).ok());

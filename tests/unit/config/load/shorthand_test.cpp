@@ -1,5 +1,6 @@
 // Files accept the spellings that commands accept, and those that PyYAML writes.
 #include "config/load/shorthand.hpp"
+#include "config/schema/units.hpp"
 
 #include <cstdio>
 
@@ -39,6 +40,19 @@ TEST(Shorthand, CoresHaveRangesAndTenantsHaveNames) {
   EXPECT_EQ(with("2-4, 8", "lab"), with("2, 3, 4, 8", "2"));
 }
 
+TEST(Shorthand, ADecimalCountIsExact) {
+  EXPECT_EQ(parse_count("4.1M").value_or(0), 4'100'000U);
+  EXPECT_EQ(parse_count("2.01k").value_or(0), 2010U);
+  EXPECT_FALSE(parse_count("2.0001k"));
+}
+
+TEST(Shorthand, ANewTenantDoesNotInheritTheEntriesOfADeletedOne) {
+  const Node document =
+      document_of("tenants: [{id: 1, name: a, allow: [2, {tenant: 3}]}]", "f").value();
+  const Node added = new_item(find_key("tenants.b", document, true).value(), {}, document).value();
+  EXPECT_EQ(added.find("id")->text, "4");
+}
+
 TEST(Shorthand, EachOnAndOffMayBeABoolean) {
   for (const KeyInfo* root : {&all_keys(), &all_gateway_keys()}) {
     test::for_each_key(*root, "", [](const std::string& name, const KeyInfo& key) {
@@ -53,7 +67,7 @@ TEST(Shorthand, EachOnAndOffMayBeABoolean) {
 }
 
 TEST(Shorthand, CommandsQuoteTextsThatPyYamlWouldChange) {
-  for (const char* zone : {"no", "010", "1.10"})
+  for (const char* zone : {"no", "010", "1.10", "0b11", "2024-01-01"})
     EXPECT_TRUE(literal_value(*all_keys().find("cluster")->find("zone"), zone).value().quoted);
 }
 
