@@ -169,17 +169,19 @@ void Core::work_in_background() {
   }
 }
 
+// While the program keeps reading, this thread only checks now and then. If it slept instead, the
+// program would have to wake it after every message.
 void Core::read_in_background(Lock& lock) {
   using namespace std::chrono_literals;
+  const std::uint64_t reads = reads_;
+  background_.wait_for(lock, 2ms);
+  if (closing_ || epoll_ || reads_ != reads) return;
   if (reader_ != Reader::kNone) {
     background_sleeps_ = true;
     background_.wait(lock);
     background_sleeps_ = false;
     return;
   }
-  const std::uint64_t reads = reads_;
-  background_.wait_for(lock, 2ms);
-  if (closing_ || reader_ != Reader::kNone || reads_ != reads) return;
   reader_ = Reader::kLibrary;
   while (reader_ == Reader::kLibrary && !closing_ && !epoll_)
     read(lock, kNever, nullptr);
