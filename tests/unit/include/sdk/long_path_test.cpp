@@ -117,9 +117,10 @@ TEST(PathCapacityTest, TheSendersOwnQueueDoesNotMakeAPathLong) {
   for (const bool is_idle : {false, true}) {
     for (int i = 0; i < 30; ++i) {
       if (is_idle) capacity.note_idle();
-      capacity.note_round_trip(2 * kNsPerMs, now_ns += kNsPerSecond);
+      capacity.note_round_trip(3 * kNsPerMs, now_ns += kNsPerSecond);
     }
     EXPECT_EQ(capacity.is_long(), is_idle);
+    EXPECT_NE(capacity.must_drain(), is_idle);
   }
 }
 
@@ -186,6 +187,24 @@ TEST_F(LongPath, ABurstBeyondTheReceiversMemoryWaitsAtTheSender) {
     ask(to(b_), 50'000);
   EXPECT_EQ(run(kNsPerSecond).replies, 100U);
   EXPECT_EQ(world_[b_].tally()[Counter::kRefusedFull], 0U);
+}
+
+TEST_F(LongPath, AReaderThatNeverReadsGetsNoLargerBuffer) {
+  EXPECT_LE(stream(kNsPerSecond, false), 4 * limits::kMaxChunksInFlight);
+}
+
+TEST_F(LongPath, SmallRequestsDoNotShrinkTheWindow) {
+  transfer_ms(3'000'000);
+  for (int i = 0; i < 20; ++i)
+    transfer_ms(10);
+  ask(to(b_), 1'000'000);
+  EXPECT_LT(run().took_ns, 40 * kNsPerMs);
+}
+
+TEST_F(LongPath, BurstsAdaptToAShallowQueue) {
+  world_.weather().max_queue_ns = kNsPerMs;
+  for (int i = 0; i < 4; ++i)
+    EXPECT_LT(transfer_ms(5'000'000), 400U);
 }
 
 // Reno's window at this loss is 17 segments (RFC 9438, section 5.1), or 1.2 MB/s.

@@ -31,6 +31,25 @@ struct ChunkWindow {
   }
 };
 
+// Lets the buffer of a stream grow only as far as the program has shown that it reads. The next
+// stream from the same agent starts with that size, if it follows soon.
+class ReadAhead {
+ public:
+  // Returns how many chunks may be unread in a stream of which the program has read so many.
+  std::uint32_t limit(std::uint64_t read, std::uint32_t max_ahead, std::uint64_t now_ns) noexcept {
+    if (now_ns >= until_ns_ || 2 * read >= read_) {
+      read_ = now_ns < until_ns_ ? std::max(read, read_) : read;
+      until_ns_ = now_ns + kNsPerSecond;
+    }
+    return static_cast<std::uint32_t>(
+        std::min<std::uint64_t>(limits::kMaxChunksInFlight + (2 * read_), max_ahead));
+  }
+
+ private:
+  std::uint64_t read_ = 0;
+  std::uint64_t until_ns_ = 0;
+};
+
 // A message whose parts may arrive in any order.
 struct PartsIn {
   std::uint32_t next_part = 0;  // the number of the chunk that take_next() returns next
@@ -50,7 +69,10 @@ struct PartsIn {
   // Whether there is room for a further part beside `unread` ones. After the limit was reached,
   // there is none until half of the parts are read: the other agent discovers free room only by
   // trying again.
-  bool takes_more(std::size_t unread, std::uint32_t limit) noexcept {
+  bool takes_more(std::size_t unread, std::uint32_t ahead, ReadAhead& reader,
+                  std::uint64_t now_ns) noexcept {
+    const std::uint32_t limit =
+        reader.limit(next_part - std::min<std::size_t>(next_part, unread), ahead, now_ns);
     is_full = unread >= limit || (is_full && unread > limit / 2);
     return !is_full;
   }

@@ -17,6 +17,10 @@ class Path {
   static constexpr std::uint32_t kPiece = 1400;  // about the size of a fragment
 
   std::uint32_t window() const noexcept { return std::min(congestion_.bytes(), flow_window()); }
+  // Returns whether another packet may join so many bytes in flight.
+  bool admits(std::uint32_t bytes) const noexcept {
+    return bytes < window() && (!capacity_.must_drain() || bytes == 0 || !has_allowance());
+  }
   // The credit is the share of the other agent's socket buffer.
   void set_credit(std::uint16_t kib) noexcept {
     credit_ = std::max(std::uint32_t{kib} << 10, kPiece);
@@ -40,9 +44,14 @@ class Path {
   Pacer::Rate pacing_rate() const noexcept {
     constexpr std::uint32_t kMaxBurstBytes = 128 << 10;
     const std::uint64_t bytes = window();
-    return {congestion_.is_in_slow_start() ? 2 * bytes : bytes + (bytes / 4),
-            std::min(round_trip_ns(), kLongestNs),
-            std::clamp(credit_ / 2, 2 * kPiece, kMaxBurstBytes)};
+    const std::uint64_t period_ns = std::min(round_trip_ns(), kLongestNs);
+    const std::uint32_t burst = std::clamp(credit_ / 2, 2 * kPiece, kMaxBurstBytes);
+    if (congestion_.is_in_slow_start()) return {2 * bytes, period_ns, burst};
+    // After a loss, the path's queue may be shallow, so a burst covers about a millisecond.
+    const std::uint64_t short_burst =
+        CongestionWindow::kInitialBytes + (bytes * kNsPerMs / period_ns);
+    return {bytes + (bytes / 4), period_ns,
+            static_cast<std::uint32_t>(std::min<std::uint64_t>(burst, short_burst))};
   }
   // Returns whether so many bytes in flight justify a larger congestion window.
   bool is_filled_by(std::uint32_t bytes) const noexcept {
@@ -55,7 +64,9 @@ class Path {
     if (was_full && congestion_.bytes() < 2 * flow_window())
       congestion_.grow(bytes, round_trip_ns());
   }
-  void congested() noexcept { congestion_.shrink(is_scaled() ? window() : congestion_.bytes()); }
+  void congested(bool was_full) noexcept {
+    congestion_.shrink(is_scaled() && was_full ? window() : congestion_.bytes());
+  }
   // The other agent's socket has dropped datagrams. That is a matter of flow control:
   // a program that pauses for a few milliseconds says nothing about the network.
   void note_overflow(std::uint64_t now_ns) noexcept {

@@ -27,7 +27,12 @@ class PathCapacity {
   }
 
   // Call this when a packet is sent while no other is in flight.
-  void note_idle() noexcept { was_idle_ = true; }
+  void note_idle() noexcept {
+    was_idle_ = true;
+    must_drain_ = false;
+  }
+  // Returns whether the sender must let the path become idle, to find out if it has become longer.
+  bool must_drain() const noexcept { return must_drain_; }
   // Keeps the shortest round trip of the last two periods, because a path can become longer. A
   // period ends only on an idle path, or the sender would take its own queue for distance.
   void note_round_trip(std::uint64_t round_trip_ns, std::uint64_t now_ns) noexcept {
@@ -39,14 +44,16 @@ class PathCapacity {
     }
     period_base_ns_ = std::min(period_base_ns_, round_trip_ns);
     base_ns_ = std::min(base_ns_, round_trip_ns);
+    must_drain_ |= now_ns >= period_end_ns_ && round_trip_ns > (2 * base_ns_) + (2 * kNsPerMs);
   }
-  void note_acknowledged(std::uint32_t bytes, std::uint32_t packets,
+  // Unless the window `was_full`, a small amount says nothing about the receiver.
+  void note_acknowledged(std::uint32_t bytes, std::uint32_t packets, bool was_full,
                          std::uint64_t now_ns) noexcept {
     if (!is_long()) return reset();
     if (now_ns >= round_start_ns_ + base_ns_) {
       round_start_ns_ = now_ns;
       round_ = {};
-      peak_ = {peak_.bytes - (peak_.bytes / 8), peak_.packets - (peak_.packets / 8)};
+      if (was_full) peak_ = {peak_.bytes - (peak_.bytes / 8), peak_.packets - (peak_.packets / 8)};
     }
     round_ = {round_.bytes + bytes, round_.packets + packets};
     peak_ = {std::max(peak_.bytes, round_.bytes), std::max(peak_.packets, round_.packets)};
@@ -73,6 +80,7 @@ class PathCapacity {
   std::uint64_t round_start_ns_ = 0;
   std::uint64_t cautious_until_ns_ = 0;
   bool was_idle_ = false;
+  bool must_drain_ = false;
   Amount round_;  // what was acknowledged in the current round trip
   Amount peak_;   // the largest amount of recent round trips
 };

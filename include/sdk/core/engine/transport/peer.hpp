@@ -115,6 +115,7 @@ class Peer {
       request_probe();
     }
   }
+  ReadAhead& read_ahead() noexcept { return read_ahead_; }
   ChunkWindow chunk_window() const noexcept {
     return {sender_.path().extra_messages(), sender_.path().extra_bytes()};
   }
@@ -233,6 +234,7 @@ class Peer {
   bool knows_features_ = false;
   bool knows_allowance_ = false;
   bool owes_replies_ = false;
+  ReadAhead read_ahead_;
   Pending pending_;
   Pacing pacing_;
   Acknowledgements acks_;

@@ -303,7 +303,7 @@ void Sender::clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t
 
 void Sender::note_congestion(std::uint32_t packet) {
   if (packets_between(recovery_, packet) < 0 && recovery_ != 0) return;
-  path_.congested();
+  path_.congested(was_full());
   recovery_ = next_packet_;
 }
 
@@ -343,8 +343,8 @@ inline bool Sender::settle_acknowledged(std::size_t newest, std::uint64_t map,
   }
   if (packets == 0) return has_gaps;
   if (path_.is_filled_by(before)) filled_until_ = next_packet_;
-  path_.capacity().note_acknowledged(before - in_flight_bytes_, packets, now_ns);
-  path_.acknowledged(before - in_flight_bytes_, next_packet_ - filled_until_ < log_.size());
+  path_.capacity().note_acknowledged(before - in_flight_bytes_, packets, was_full(), now_ns);
+  path_.acknowledged(before - in_flight_bytes_, was_full());
   return has_gaps;
 }
 
@@ -437,6 +437,7 @@ Outgoing* Sender::deny(std::uint32_t packet, bool congested) {
   // The packet may already have been treated as lost and sent again.
   Sent* sent = find(packet);
   Outgoing* message = sent != nullptr ? sent->message : find_message(packet);
+  std::erase_if(probed_, [packet](const Probed& one) { return one.packet == packet; });
   if (message == nullptr) return nullptr;
   if (congested) {
     may_undo_ = false;

@@ -171,7 +171,7 @@ class Sender {
   void note_shared(std::uint32_t followers, std::uint32_t bytes) noexcept;
   // The packets that were in the datagram behind this one, as far as their messages are open.
   std::vector<std::uint32_t> followers_of(std::uint32_t packet) const;
-  bool may_send() const noexcept { return probes_ != 0 || in_flight_bytes_ < path_.window(); }
+  bool may_send() const noexcept { return probes_ != 0 || path_.admits(in_flight_bytes_); }
   // Receivers take turns of several datagrams, which a router can then pass on as one packet, and
   // which are sealed with the same key. Counts a datagram, and returns whether it ends the turn.
   bool ends_turn(std::size_t datagram_bytes) noexcept {
@@ -274,6 +274,8 @@ class Sender {
     return message.is_numbered() &&
            message.transfer - numbers_.oldest() >= TransferWindow::kTransfers;
   }
+  // Returns whether the window was full when the oldest packet in flight was sent.
+  bool was_full() const noexcept { return next_packet_ - filled_until_ < log_.size(); }
   void measure(const Sent& acknowledged, std::uint64_t now_ns) noexcept {
     path_.measured(now_ns - acknowledged.time_ns);
     path_.capacity().note_round_trip(now_ns - acknowledged.time_ns, now_ns);
