@@ -45,6 +45,9 @@ Outcome apply_to_ids(Context& c, std::string_view op) {
       session.perform_each(op, ids, [&](const std::string& id, const Result<Reply>& reply) {
         if (!reply) {
           c.environment.err(fmt::format("sluice: {}: {}\n", id, reply.error().message()));
+          if (reply.error().code() == ErrorCode::kNotFound && ids.size() == 1 && !c.json)
+            c.environment.err(
+                "'sluice job list' shows the ids, and --tenant includes other services\n");
           return;
         }
         const auto job = JobStatus::of(

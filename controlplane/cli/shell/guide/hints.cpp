@@ -198,11 +198,17 @@ std::string failure_hint(const Invocation& args, const Error& error) {
   if (message.contains("sluice ") || lower_case(message).contains("did you mean")) return {};
   if (message.contains("; it may offer"))
     return "'sluice pass create SERVICE --offer CAPABILITY' makes a pass that allows it";
+  if (message.contains("refused: pass") && message.contains(" expired at "))
+    return "'sluice pass renew FILE' renews the pass";
+  if (message.contains("unknown destination '@")) {
+    return listing_hint(command, first.kind) +
+           "; another tenant's capability also needs tenants.NAME.allow";
+  }
   if (message.contains("has been revoked")) return "'sluice pass create' makes a new pass";
   // The argument may have been meant as a verb, as in "revoke list".
   std::string hint = command.verb.empty() ? command_hint(args.noun, value) : "";
-  const bool is_unknown = error.code() == ErrorCode::kNotFound ||
-                          message.contains("unknown destination") || message.contains("has no job");
+  const bool is_unknown =
+      error.code() == ErrorCode::kNotFound || message.contains("unknown destination");
   if (hint.empty() && is_unknown && !value.empty() && message.contains(value))
     hint = listing_hint(command, first.kind);
   if (!hint.empty()) return hint;
