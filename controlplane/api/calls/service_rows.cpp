@@ -152,6 +152,8 @@ void describe(const JudgedService& service, api::ServiceRow& to) {
   const std::string& cause = verdict.incident.cause;
   to.set_affected_by(cause);
   to.set_partial(verdict.is_partial);
+  const auto& jobs = sums.details.jobs;
+  to.set_has_jobs(jobs && jobs->waiting() + jobs->running() + jobs->failed() != 0);
   to.set_problem(cause.empty() ? verdict.problem
                                : "is affected by " + cause + "; own symptom: " + verdict.problem);
   if (verdict.health == Health::kMissing) to.set_never_served(sums.never_served);

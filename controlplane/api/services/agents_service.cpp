@@ -105,7 +105,7 @@ Result<std::uint32_t> add_agent(const Subsystems& subsystems, const api::AddAgen
     return std::unexpected(ok.error());
   if (subsystems.tenants.at(static_cast<std::uint16_t>(request.tenant())).seal == Seal::kRequired) {
     return fail(ErrorCode::kInvalidArgument,
-                fmt::format("tenant {} requires encrypted calls, and a static agent cannot "
+                fmt::format("tenant {} has 'seal: required', and a static agent cannot "
                             "encrypt its calls; give static agents a tenant of their own",
                             request.tenant()));
   }

@@ -10,7 +10,7 @@ const STAYS = 1.5;  // so much busier must a service be to replace one on the ma
 export const keyOf = (row) => `${row.tenant} ${row.name} ${row.kind}`;
 export const inTrouble = (row) => row.health !== 'good' && row.health !== 'idle';
 // The router remembers a service long after its last replica has stopped.
-export const isInactive = (row) => row.health === 'idle' && !row.members && !row.problem;
+export const isInactive = (row) => row.health === 'idle' && !row.members && !row.problem && !row.has_jobs;
 const byKey = (a, b) => a.key.localeCompare(b.key, 'en', {numeric: true});
 
 // Each service is on one card: that of all programs that serve it, or one of its own if none is known.

@@ -84,7 +84,7 @@ test('callers stand to the left, and only the line that closes a cycle runs back
 test('a service is inactive only without replicas, calls and problems', () => {
   const stopped = {health: 'idle', members: 0, problem: ''};
   assert.ok(isInactive(stopped) && isInactive({...stopped, members: null}));
-  for (const change of [{members: 1}, {health: 'missing'}, {health: 'good'}, {problem: 'stalled'}]) {
+  for (const change of [{members: 1}, {health: 'missing'}, {health: 'good'}, {problem: 'stalled'}, {has_jobs: true}]) {
     assert.ok(!isInactive({...stopped, ...change}));
   }
 });
