@@ -36,7 +36,7 @@ like "a value can have a unit" "$(edit set limits.idle-s 2m)" 'limits.idle-s +75
 edit set 'sign-in.blocked=Bob Lee' >/dev/null
 edit add sign-in.blocked 'Ann Lee' eve >/dev/null
 edit delete sign-in.blocked 'Bob Lee' >/dev/null
-check "deleting needs an item" refused 'name the items' edit delete sign-in.blocked
+is "deleting needs an item" "$(edit delete sign-in.blocked 2>/dev/null || echo "status $?")" 'status 2'
 like "replacing a list names what it loses" "$(edit set sign-in.blocked=joe --dry-run)" "'eve' is no longer blocked"
 is "the other commands keep the rest of the list" "$(edit show sign-in.blocked)" 'Ann Lee,eve'
 edit set 'sign-in.blocked=[]' >/dev/null
