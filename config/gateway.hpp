@@ -112,6 +112,8 @@ struct GatewayKey {
 std::vector<GatewayKey> gateway_keys(const Gateway& gateway);
 // Returns the changed keys that a running gateway cannot apply on reload.
 std::vector<std::string> gateway_restart_keys(const Gateway& before, const Gateway& after);
+// Returns `next` without those changes, which must not hold up others, such as a blocked user.
+Gateway reloadable_gateway(const Gateway& running, Gateway next);
 // Returns a warning for each valid setting that is probably a mistake.
 std::vector<std::string> gateway_warnings(const Gateway& gateway);
 

@@ -21,10 +21,6 @@ using GatewayEdit = std::function<Status(Node& section)>;
 Result<std::string> edit_gateway(std::string_view text, const std::string& file,
                                  const GatewayEdit& edit);
 
-// Returns `next` without the changes that need a restart. Those must not hold up the others, such
-// as a blocked user.
-Gateway reloadable_gateway(const Gateway& running, Gateway next);
-
 // Compares two texts. A change that needs no restart takes effect on reload.
 Effects gateway_effects(std::string_view before, std::string_view after, const std::string& file);
 

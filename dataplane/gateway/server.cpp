@@ -14,7 +14,6 @@
 #include <csignal>
 #include <deque>
 
-#include "config/change/gateway_edit.hpp"
 #include "config/process/log.hpp"
 #include "config/process/log_records.hpp"
 #include "dataplane/gateway/certificate.hpp"

@@ -91,6 +91,7 @@ TEST(Shorthand, EachExampleSurvivesPyYaml) {
   const std::string command =
       "/usr/bin/python3 '" +
       std::string(test::source_path("tests/unit/config/load/pyyaml_round_trip.py")) + "'";
+  // lint: allow shell: a fixed command without input from outside
   std::FILE* const pipe = ::popen(command.c_str(), "r");  // NOLINT(bugprone-command-processor)
   ASSERT_NE(pipe, nullptr);
   std::string output;

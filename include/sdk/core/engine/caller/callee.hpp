@@ -6,6 +6,7 @@
 #include <optional>
 
 #include "sdk/core/engine/common/by_transfer.hpp"
+#include "sdk/core/engine/common/chunks.hpp"
 #include "sdk/core/engine/transport/peer.hpp"
 
 namespace sluice::agentlib {
@@ -29,6 +30,7 @@ struct Callee final : PeerExtension {
   // The open calls to the agent, by transfer number, from their first fragment on.
   ByTransfer<Call> calls;
   ReceiverQueue queue;
+  ReadAhead read_ahead;  // for its streamed replies
   // The offer number of the latest invitation that a call has followed, and that call's id. They
   // prevent a repeated invitation from being declined.
   std::uint64_t followed_offer = 0;

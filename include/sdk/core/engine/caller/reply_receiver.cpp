@@ -57,7 +57,7 @@ void ReplyReceiver::take_piece(Peer& peer, const Received& in, const Frame& fram
   const std::uint32_t limit = PartsIn::max_ahead(frame);
   const bool has_room =
       part - reply->next_part < limit &&
-      reply->takes_more(unread_parts, limit, peer.read_ahead(), now_ns) &&
+      reply->takes_more(unread_parts, limit, callee_of(peer).read_ahead, now_ns) &&
       memory_.fits(frame.size.get(), is_next ? MemoryShare::kAwaited : MemoryShare::kReading);
   if (!has_room && !peer.incoming().has_begun(true, frame.transfer.get(), part)) {
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);

@@ -13,7 +13,8 @@ bool Calls::is_writable(const Call& call, std::uint32_t spare_chunks) const noex
   // Collected parts stay in memory until the program has added the last one, so waiting would not
   // free any: see write().
   if (upload.parts_on_way == 0 || call.is<Buffering>()) return true;
-  const ChunkWindow window = call.peer() != nullptr ? call.peer()->chunk_window() : ChunkWindow();
+  const ChunkWindow window =
+      call.peer() != nullptr ? ChunkWindow::on(call.peer()->sender().path()) : ChunkWindow();
   return memory_.fits(1, MemoryShare::kWhole) &&
          window.has_room(upload.parts_on_way + spare_chunks, upload.bytes_on_way);
 }

@@ -25,6 +25,9 @@ struct ChunkWindow {
   std::uint32_t extra_chunks = 0;
   std::uint32_t extra_bytes = 0;
 
+  static ChunkWindow on(const auto& path) noexcept {
+    return {path.extra_messages(), path.extra_bytes()};
+  }
   bool has_room(std::uint32_t chunks, std::uint64_t bytes) const noexcept {
     return chunks < std::min(limits::kMaxChunksInFlight + extra_chunks, limits::kMaxScaledChunks) &&
            bytes < limits::kMaxChunkBytesInFlight + extra_bytes;

@@ -59,6 +59,7 @@ struct Requester final : PeerExtension {
   AdmissionHistory history;
   Liveness liveness;
   EarlyRecords early;
+  ReadAhead read_ahead;  // for its streamed requests
 };
 
 // Returns the peer's Requester, and creates it on first use.

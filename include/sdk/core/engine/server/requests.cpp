@@ -81,8 +81,9 @@ void Requests::send_error(Request& request, std::string_view text, std::uint16_t
 bool Requests::has_room(std::uint64_t id) const noexcept {
   const Request* request = requests_.find(id);
   return request == nullptr || request->parts_on_way == 0 || request->peer == nullptr ||
-         (request->peer->chunk_window().has_room(request->parts_on_way + ChunkWindow::kResumeChunks,
-                                                 request->bytes_on_way) &&
+         (ChunkWindow::on(request->peer->sender().path())
+              .has_room(request->parts_on_way + ChunkWindow::kResumeChunks,
+                        request->bytes_on_way) &&
           memory_.fits(1, MemoryShare::kWhole));
 }
 

@@ -34,7 +34,7 @@ bool StreamReceiver::has_room_for(const Request& request, const Frame& frame) {
   if (part - input.next_part >= limit) return false;
   if (!input.is_joined) {
     const MemoryShare behind = input.is_read ? MemoryShare::kReading : MemoryShare::kUnread;
-    return input.takes_more(input.parts.size(), limit, request.peer->read_ahead(),
+    return input.takes_more(input.parts.size(), limit, requester_of(*request.peer).read_ahead,
                             inputs_.now_ns) &&
            memory_.fits(size, is_next && input.is_awaited ? MemoryShare::kAwaited : behind);
   }

@@ -9,7 +9,6 @@
 #include <memory>
 #include <utility>
 
-#include "sdk/core/engine/common/chunks.hpp"
 #include "sdk/core/engine/common/limits.hpp"
 #include "sdk/core/engine/common/peer_identity.hpp"
 #include "sdk/core/engine/transport/acknowledgements.hpp"
@@ -114,10 +113,6 @@ class Peer {
     } else if (!knows_allowance_ && path.capacity().packets() >= limits::kMaxChunksInFlight) {
       request_probe();
     }
-  }
-  ReadAhead& read_ahead() noexcept { return read_ahead_; }
-  ChunkWindow chunk_window() const noexcept {
-    return {sender_.path().extra_messages(), sender_.path().extra_bytes()};
   }
   // Returns the frame flags without those that the peer's current process does not understand. The
   // peer may have restarted with an older release since a message was queued.
@@ -234,7 +229,6 @@ class Peer {
   bool knows_features_ = false;
   bool knows_allowance_ = false;
   bool owes_replies_ = false;
-  ReadAhead read_ahead_;
   Pending pending_;
   Pacing pacing_;
   Acknowledgements acks_;
