@@ -48,11 +48,13 @@ class FreeSlots : public ServiceFixture {
     for (const std::uint64_t until_ns = world_.now_ns + for_ns; world_.now_ns < until_ns;
          run(kNsPerMs))
       for (; asked_ < succeeded_ + count; ++asked_)
-        ask({.to = capability_, .flags = SLUICE_ANSWER_WANTED, .conversation = conversation_});
+        ask({.to = capability_,
+             .flags = SLUICE_ANSWER_WANTED,
+             .conversation = has_keys_ ? asked_ + 1 : 0});
   }
 
   std::size_t asked_ = 0;
-  std::uint64_t conversation_ = 0;
+  bool has_keys_ = false;
 };
 
 TEST_F(FreeSlots, OnlyEagerAndRepeatableRequestsTakeOneRoundTripAtTenASecond) {
@@ -148,12 +150,25 @@ TEST_F(FreeSlots, WaitingCallsKeepTheFewFreeReplicasBusy) {
   EXPECT_GE(succeeded_ - before, 54U);
 }
 
-// The gateway gives every HTTP call an affinity key.
+// Every HTTP call and every job has an affinity key.
 TEST_F(FreeSlots, AnAffinityKeyWithoutAStickyPolicyAlsoFindsThem) {
   start_busy_fleet();
-  conversation_ = 7;
+  has_keys_ = true;
   keep_open(6, 2 * kNsPerSecond);
   EXPECT_GE(succeeded_, 48U);
+}
+
+TEST_F(FreeSlots, WaitingConversationsStayWithTheirReplicas) {
+  world_.by_key = true;
+  add_replicas(4, 100 * kNsPerMs, 1);
+  add_replicas(4, kNsPerMs, 1);
+  for (std::uint16_t key = 1; key <= 64; ++key)
+    ask({.to = capability_, .flags = SLUICE_ANSWER_WANTED, .type = key, .conversation = key});
+  run(2 * kNsPerSecond);
+  EXPECT_EQ(succeeded_, 64U);
+  for (std::size_t i = 0; i < members_.size(); ++i)
+    for (const std::uint32_t key : members_[i].types)
+      ASSERT_EQ(key % 8, i);
 }
 
 TEST_F(FreeSlots, AReplicaThatWithdrawsTheCapabilityGetsNoFurtherRequest) {

@@ -74,6 +74,8 @@ class ReplicaSelection : public Offer {
   bool take_targeted_answer(const Id& replica) noexcept {
     return target_ == replica && std::exchange(target_, std::nullopt);
   }
+  // A conversation gets targeted offers only if its policy is not sticky.
+  bool was_targeted() const noexcept { return target_until_ns_ != 0; }
   // Returns the target once, when its offer is written.
   std::optional<Id> take_due_target() noexcept {
     return std::exchange(is_target_due_, false) ? target_ : std::nullopt;
@@ -82,9 +84,6 @@ class ReplicaSelection : public Offer {
   void forget_tickets() noexcept { occupied_.clear(); }
 
  private:
-  // A conversation gets targeted offers only if its policy is not sticky.
-  bool was_targeted() const noexcept { return target_until_ns_ != 0; }
-
   std::vector<Id> occupied_;  // The latest answer comes last.
   Id least_busy_;
   std::optional<Id> target_;

@@ -160,7 +160,7 @@ void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std:
 void ReplicaSelector::wait_for_slot(Call& call, const Peer& occupied, std::uint64_t now_ns) {
   if (!call.offer()->is_direct) {  // A whole request first becomes an ordinary offer.
     WaitingCalls& waiting = offers_.waiting();
-    waiting.add(call);
+    waiting.add(call, now_ns);
     if (waiting.note_member(call, occupied.id(), now_ns) &&
         call.attempts.quick_rejections < ReplicaSelection::kMaxTickets) {
       ++call.attempts.quick_rejections;

@@ -21,7 +21,7 @@ class WaitingCalls {
   static constexpr std::uint64_t kMemberNs = kNsPerSecond;
 
   // Adds a call in ReplicaSelection that has met a busy replica, unless it is already waiting.
-  void add(Call& call);
+  void add(Call& call, std::uint64_t now_ns);
   void remove(const Call& call);
   bool has_calls_like(const Call& call) const;
 
@@ -48,8 +48,9 @@ class WaitingCalls {
     std::vector<Id> free;                                   // The latest one comes last.
     std::uint64_t period_end_ns = 0;
     std::uint32_t new_members = 0;  // how often note_member() has found one in this period
-    bool is_conversation = false;
+    std::uint64_t ignores_keys_until_ns = 0;  // Until then, the policy is known not to be sticky.
 
+    bool may_target(const Call& call, const Id& replica, std::uint64_t now_ns) const;
     bool is_eligible(const Id& replica, std::uint64_t now_ns) const;
   };
 
@@ -58,7 +59,7 @@ class WaitingCalls {
   }
   Call* match(const Call& finished, const Id& replica, std::uint64_t now_ns);
 
-  std::map<OfferRoute, Line> lines_;
+  std::map<Id, Line> lines_;               // by capability
   std::size_t max_lines_ = kMaxIdleLines;  // At this size, the lines without calls are forgotten.
 };
 
