@@ -90,6 +90,7 @@ struct KeySearch {
     if (has_key_in(all_keys(), word))
       return no_such(fmt::format("'{}' is a key of the router; use `sluice config set`", word));
     std::vector<std::string_view> known;
+    known.reserve(found.info->keys.size());
     for (const KeyInfo& key : found.info->keys)
       known.push_back(key.name);
     const auto meant = nearest_key(word, known);

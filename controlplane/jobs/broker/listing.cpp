@@ -24,7 +24,7 @@ std::string Listing::cursor_text(const LaneKey& lane, const Cursor& cursor) {
 std::optional<Listing::Cursor> Listing::read_cursor(const LaneKey& lane, std::string_view text) {
   std::int64_t seq = 0;
   const char* end = text.data() + text.size();
-  if (const auto read = std::from_chars(text.data(), end, seq);
+  if (const auto read = std::from_chars(text.data(), text.data() + text.size(), seq);
       read.ec == std::errc{} && read.ptr == end && seq >= 0)
     return lane.service.empty() ? Cursor{.after = seq} : Cursor{.old_jobs_after = seq};
   const auto bytes = ledger_.vault().decrypt(Id(), {lane.tenant, lane.service, {}}, Kind::kCursor,

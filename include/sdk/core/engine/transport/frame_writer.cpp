@@ -10,6 +10,11 @@ namespace sluice::agentlib {
 
 bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
   Acknowledgements& acks = peer.acks();
+  if (!acks.has_overflow() && acks.take_drop_count(tally_[Counter::kDroppedSocket]) &&
+      acks.packets().map() != 0) {
+    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);  // Other frames lack the count.
+    return true;
+  }
   if (acks.has_overflow()) {  // These go first, or their packets would count as lost.
     const bool has_newer = acks.is_due() || acks.next_ns() != kNever;
     const PacketWindow packets = acks.pop_overflow();
@@ -17,8 +22,6 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     out.head.frame.next.set(packets.next());
     out.head.frame.map.set(packets.map());
     if (has_newer) acks.send_now();
-  } else if (acks.take_drop_count(tally_[Counter::kDroppedSocket]) && acks.packets().map() != 0) {
-    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);  // Other frames lack the count.
   } else if (acks.is_due() && acks.accept_count() != 0) {
     const std::uint64_t transfer = acks.pop_accept();
     write_head(out, peer.id(), FrameKind::kAccept, &peer, now_ns);
