@@ -95,18 +95,24 @@ class Sqlite final : public Sql {
     const auto has_surplus = [&] { return reusable_bytes() > (is_idle ? 0 : 64 << 20); };
     // While a backup is reading, the checkpoint fails, and the WAL could only grow.
     for (bool continues = has_surplus() && checkpoint(); continues;) {
-      const std::uint64_t round_ns = monotonic_ns();
-      const std::string vacuum = "PRAGMA incremental_vacuum(" + std::to_string(shrink_pages_) + ')';
-      const bool ok =
-          sqlite3_exec(handle_.get(), vacuum.c_str(), nullptr, nullptr, nullptr) == SQLITE_OK;
-      const bool is_quick = monotonic_ns() < round_ns + 100 * kNsPerMs;
-      shrink_pages_ = !ok ? 1
-                          : std::clamp(is_quick ? 2 * shrink_pages_ : shrink_pages_ / 2,
-                                       std::min(2 * shrink_pages_, 256), 2048);
+      const bool ok = release_pages(monotonic_ns() + 100 * kNsPerMs);
+      shrink_pages_ = ok ? std::min(2 * shrink_pages_, 2048) : 1;
       continues = checkpoint() && ok && monotonic_ns() < end_ns && has_surplus();
     }
     const std::uint64_t now_ns = monotonic_ns();
     shrink_ns_ = now_ns + 4 * std::max(now_ns - start_ns, 100 * kNsPerMs);
+  }
+
+  // Releases up to `shrink_pages_` in one transaction. A page can cost a search of the whole free
+  // list, so only the clock can limit the work. Each step releases one page.
+  bool release_pages(std::uint64_t end_ns) {
+    sqlite3_stmt* vacuum = nullptr;
+    if (sqlite3_prepare_v2(handle_.get(), "PRAGMA incremental_vacuum", -1, &vacuum, nullptr) !=
+        SQLITE_OK)
+      return false;
+    for (int pages = 1; sqlite3_step(vacuum) == SQLITE_ROW; ++pages)
+      if (pages == shrink_pages_ || monotonic_ns() >= end_ns) break;
+    return sqlite3_finalize(vacuum) == SQLITE_OK;  // This commits.
   }
 
   // Empties the WAL, and cuts both files to their contents. It does not wait for readers.
