@@ -69,7 +69,10 @@ Result<std::string> change_gateway(std::string_view text, const std::string& fil
 
 Gateway reloadable_gateway(const Gateway& running, Gateway next) {
   const bool switches_tls = running.certificate.empty() != next.certificate.empty();
-  if (switches_tls || running.listen != next.listen) next.url = running.url;
+  // The URL decides which Host header is accepted, so it changes together with the clients' path.
+  if (switches_tls || running.listen != next.listen || running.behind_proxy != next.behind_proxy ||
+      running.insecure != next.insecure)
+    next.url = running.url;
   if (switches_tls) {
     next.certificate = running.certificate;
     next.key = running.key;

@@ -151,6 +151,14 @@ TEST(Effects, EachKeyOfTheGatewayAppliesOnReloadOrNamesItsUnit) {
   }
 }
 
+TEST(Effects, TheUrlOfAProxyWaitsForTheSameRestart) {
+  const Effects effects =
+      gateway_effects("gateway:", "gateway: {behind-proxy: true, url: 'https://a'}", "g");
+  ASSERT_EQ(effects.changes.size(), 2U);
+  for (const auto& change : effects.changes)
+    EXPECT_EQ(change.restart, "sluice-gateway") << change.key;
+}
+
 TEST(Effects, TurningTlsOnNeedsARestartAndChangesTheUrl) {
   const Effects effects = gateway_effects("gateway:", "gateway: {certificate: c, key: k}", "g");
   EXPECT_EQ(effects.changes.at(0).restart, "sluice-gateway");
