@@ -75,6 +75,16 @@ WAIT_LIMIT = re.compile(r"\b(wait_for|poll|collect \S+|stop \S+ [A-Z][A-Z0-9]+) 
 COMMAND_LIMIT = re.compile(r"((?<![\w?&])timeout[ =]|\bping\b[^|;]* -[wW] ?|\bcurl\b[^|;]* (-m|--max-time) )([\d.]+)")
 # One try of a poll, or a command that need not succeed. The text of a check is removed first.
 MAY_FAIL = re.compile(r"\b(wait_for|poll|not|refused|refuses) |\|\| true")
+# The rule 'status': a failed command prints nothing, so a check that expects nothing must also see the exit status.
+HAS_CHECKS = re.compile(r"(tests|perf)/.*\.sh$")
+SUBSTITUTION = r"\$\((?!\()"
+LOST_STATUS = re.compile("|".join([
+    rf"""\bis "[^"]*" .*{SUBSTITUTION}.*"\s+(''|"")\s*($|[;#&|])""",
+    rf"""{SUBSTITUTION}.*(\bwc -[lcw]|\bgrep -\w*c).*\)"\s+(==? |-eq )?["']?0["']?\s*($|[];#&|])""",
+    rf'-z "{SUBSTITUTION}',
+    rf"""{SUBSTITUTION}.*\)" ==? (''|"")""",
+    rf'\bnot grep .*((?<!f) <\(|<<<"{SUBSTITUTION})',
+]))
 CPP = (".cpp", ".hpp")
 TEXT = (".cpp", ".hpp", ".py", ".sh", ".build", ".txt", ".yaml", ".yml", ".proto", ".md", ".service", ".json",
         ".js", ".mjs", ".ts", ".css", ".html")
@@ -116,20 +126,34 @@ def check_cpp(name, text):
             yield 1, "header: must open with two to eight lines on what it is for, who may call it, what it promises"
 
 
+def commands_of(lines):
+    """Yields the index of each shell command's first line, and its text without continuations and comment lines."""
+    first = 0
+    for index, line in enumerate(lines):
+        command = " ".join(part.rstrip("\\") for part in lines[first:index + 1] if not part.lstrip().startswith("#"))
+        is_open = command.lstrip().startswith("is ") and '"$(' in command and ")" not in command.rpartition('"$(')[2]
+        if not line.endswith("\\") and not is_open:
+            yield first, command
+            first = index + 1
+
+
+def check_statuses(text):
+    lines = text.split("\n")
+    for first, command in commands_of(lines):
+        if LOST_STATUS.search(command) and not excused(lines, first, "status"):
+            yield first + 1, ("status: this also passes if the command fails; "
+                              "use \"prints '' COMMAND\" or \"not mentions PATTERN COMMAND\"")
+
+
 def check_scenario(text):
     lines = text.split("\n")
-    first = 0  # of a command with continuation lines
-    for index, line in enumerate(lines):
-        if line.endswith("\\"):
-            continue
-        command = " ".join(part for part in lines[first:index + 1] if not part.lstrip().startswith("#"))
+    for first, command in commands_of(lines):
         found = [match.group(0) for match in WAIT_LIMIT.finditer(command)]
         if not MAY_FAIL.search(re.sub(r'check "[^"]*"', "", command)):
             found += [match.group(0) for match in COMMAND_LIMIT.finditer(command) if float(match.group(3)) < 60]
         if found and not excused(lines, first, "limit"):
             yield first + 1, (f"limit: '{found[0]}': give waits no limit and commands 60 s; "
                               "if the limit is the subject, add '# lint: allow limit: REASON'")
-        first = index + 1
 
 
 def check_text(name, text):
@@ -161,6 +185,8 @@ def check(name, text):
         yield from check_cpp(name, text)
     if SCENARIO.match(name):
         yield from check_scenario(text)
+    if HAS_CHECKS.match(name):
+        yield from check_statuses(text)
 
 
 def check_file(name):
@@ -226,6 +252,17 @@ CASES = [
     ("tests/e2e/a.sh", '# lint: allow limit: before the lease ends\ncheck "gone" \\\n  wait_for 5 is_gone\n', None),
     ("tests/e2e/a.sh", "# lint: allow limit\nwait_for 5 is_gone\n", "limit"),
     ("perf/e2e/a.sh", "wait_for 5 is_up\n", None),
+    ("tests/e2e/a.sh", "is \"none\" \"$(drops)\" ''\n", "status"),
+    ("perf/e2e/a.sh", 'is "none" \\\n  "$(drops)" ""\n', "status"),
+    ("tests/package/a.sh", 'is "none" "$(drops |\n  sort)" ""\n', "status"),
+    ("tests/e2e/a.sh", 'is "none" "$(drops | grep -c x || true)" 0\n', "status"),
+    ("tests/e2e/a.sh", '[ "$(drops | wc -l)" -eq 0 ]\n', "status"),
+    ("tests/e2e/a.sh", 'check "none" test -z "$(drops)"\n', "status"),
+    ("tests/e2e/a.sh", '[ "$(drops)" = "" ]\n', "status"),
+    ("tests/e2e/a.sh", 'check "none" not grep x <(drops)\n', "status"),
+    ("tests/e2e/a.sh", 'check "none" not grep x <<<"$(drops)"\n', "status"),
+    ("tests/e2e/a.sh", 'check "none" prints "" drops\nis "zero" "$(count)" 0\nis "two" "$(drops | wc -l)" 2\n', None),
+    ("tests/e2e/a.sh", '[ -z "$(drops)" ] # lint: allow status: it is no check\n', None),
 ]
 
 

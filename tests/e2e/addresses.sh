@@ -24,7 +24,7 @@ listen_as h2 carol 10.77.2.1
 
 addresses() { get '[.ports[] | select(.name == "p2") | .addresses[]] | join(" ")' port list; }
 has() { [[ " $(addresses) " == *" $1 "* ]]; }
-has_not() { ! has "$1"; }
+has_not() { not mentions "(^| )$1( |$)" addresses; }
 hears() { ping_as h1 alice 10.77.1.1 "$1" --count "${2:-3}" --timeout "${3:-60}" >"$work/out" 2>&1; }
 hears_again() { poll hears "$1" 3 2; }
 

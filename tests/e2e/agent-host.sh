@@ -21,7 +21,7 @@ is_refused() {
   [ "$status" -ne 0 ] && grep -q 'MTU of 1500 bytes, so a payload can have 1408' "$work/said"
 }
 check "a message larger than the MTU is an error that names the limit" is_refused
-is "no fragment was sent" "$(all_drops)" ""
+check "no fragment was sent" prints '' all_drops
 
 # ---- The host gets another address.
 endpoint_is() { gets "$1" '.endpoint | split(":")[0]' agent show "$(agent bob)"; }

@@ -71,7 +71,7 @@ from_port() { # PORT: sets `given` for an agent that needs no control plane
   given+=(--no-register --local "10.77.1.2:$1")
 }
 kill9 kim
-left_out() { ask capability explain solo --tenant 1 | grep -q 'no program receives messages at its endpoint'; }
+left_out() { mentions 'no program receives messages at its endpoint' ask capability explain solo --tenant 1; }
 # The control plane tries kim again after 1 s, and after twice the time at each further failure. So it is stopped
 # while kim is left out. If the machine was too slow to be sure of that, the next failure leaves more time.
 for ((out_ms = 1000; ; out_ms *= 2)); do

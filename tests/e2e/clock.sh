@@ -41,7 +41,7 @@ is "all agents are known" "$(who)" "bob carol printer"
 check "bob's lease is unchanged" is_granted bob
 check "messages reach bob" ping_as h1 alice 10.77.1.1 bob --count 3 --timeout 60
 wait_gone alice
-is "the store reports no error" "$(get '.error' store status)" ""
+check "the store reports no error" prints '' get '.error' store status
 
 # ---- While it is down: the stored times are in the future.
 set_clock 0

@@ -68,7 +68,7 @@ is "messages to another tenant are refused" "$(wait_s=60 notices ann eve 3)" "te
 config "$one, allow: [2]}
 $two}" "$static"
 is "reload applies the changed tenants" "$(changes)" tenants
-is "messages to an allowed tenant are delivered" "$(notices ann eve 3)" ""
+check "messages to an allowed tenant are delivered" prints '' notices ann eve 3
 config "$one, allow: [2], rate: 10, burst: 10}
 $two}" "$static"
 changes >"$work/out"
@@ -90,7 +90,7 @@ check "to the configured value" test "$limited" -le 90 -a "$limited" -ge $((90 -
 config "$one}
 $two}" "$static"
 changes >"$work/out"
-is "without the limit all messages are delivered" "$(notices ann bob 100 0)" ""
+check "without the limit all messages are delivered" prints '' notices ann bob 100 0
 is "without the permission messages to the other tenant are refused" \
   "$(wait_s=60 notices ann eve 3)" "tenant denied=3"
 
@@ -104,8 +104,8 @@ config "$one}
 $two}" "$more"
 is "reload applies the changed agents and peers" "$(changes)" "agents peers"
 wait_for reach_is new up
-is "messages reach the new agent" "$(notices ann new 3)" ""
-is "messages reach the peer's agent" "$(notices ann zoe 3)" ""
+check "messages reach the new agent" prints '' notices ann new 3
+check "messages reach the peer's agent" prints '' notices ann zoe 3
 is "the new capability has a member" "$(get '.members | length' agent resolve do/things)" 1
 config "$one}
 $two}" "$static"
@@ -120,7 +120,7 @@ limits: {notices-per-second: 0}
 hold: {total: 0}"
 is "reload applies the changed limits" "$(changes)" "hold.total limits.notices-per-second"
 before=$(dropped hold_full)
-is "no notices are sent any more" "$(notices ann nobody 3)" ""
+check "no notices are sent any more" prints '' notices ann nobody 3
 wait_handled h1 10.77.1.1
 is "no message is held any more" "$(($(dropped hold_full) - before))" 3
 
@@ -144,7 +144,7 @@ sed -i 's/name: r, //' "$work/r.yaml"
 hostname first
 start_controlplane r
 hostname second
-is "a renamed host does not prevent a reload" "$(changes)" ""
+check "a renamed host does not prevent a reload" prints '' changes
 check "the log says that the router keeps its name" logged r-cp 'event=config_warning.*renamed to .*second'
 config "$one}
 $two}" ""

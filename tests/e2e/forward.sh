@@ -84,7 +84,7 @@ is "messages in its tagged frames are delivered" "$(report erin .received)" 10
 
 check "every message is accounted for" wait_for accounted
 for what in messages forwarded replicated answered punted; do note "$what $(counted "$what")"; done
-is "nothing was dropped" "$(all_drops)" ""
+check "nothing was dropped" prints '' all_drops
 check "no buffer is lost" wait_for no_leak "$buffers"
 
 stop r-cp

@@ -79,7 +79,7 @@ wait_for logged bob listening
 send_as h1 ann 10.77.1.1 bob --count 100 --rate 1000
 wait_handled h1 10.77.1.1
 wait_handled - 192.0.2.2
-is "while router s reads, nothing is dropped" "$(all_drops)" ""
+check "while router s reads, nothing is dropped" prints '' all_drops
 buffers=$(mbufs_free)
 kill -STOP "${pid_of[s-dp]}"
 send_as h1 ann 10.77.1.1 bob --count $((count - 10)) --rate 4000 --class 2 --wait-notices 0.01

@@ -55,7 +55,8 @@ check "wait_for succeeds when the condition becomes true" wait_for test -e "$wor
 check "wait_for fails after the time limit" not wait_for 1 false
 (sleep 0.3; echo new >"$work/there") &
 becomes "becomes waits for a value" new cat "$work/there"
-check "the output of a failed command does not count" not prints '' false
+check "mentions finds a line" mentions '^ne' cat "$work/there"
+check "and only a matching one" not mentions old cat "$work/there"
 check "before_expiry waits, too" before_expiry test -e "$work/there"
 start sleeper sleep 1000
 began_ms=$(now_ms)
@@ -91,6 +92,24 @@ check "copies of programs are renamed" test -e "$inner_build/meson-logs/e2e/bad/
 inner other <<<'patience_s=1; becomes "value" new echo old; finish'
 is "a value that never comes fails the scenario" "$inner_status" 1
 check "the output has the last value" grep -q "got 'old', wanted 'new'" "$work/other.out"
+
+library=e2e/router.sh inner unanswered <<'TEXT'
+touch "$work/crashed.json"
+is "two failed commands" "$(false)" "$(false)"
+check "no output" prints '' false
+check "no other output" not prints text false
+check "no line" not mentions text false
+check "no log" not logged absent text
+check "no file" not grep text /nowhere
+check "no program" not /nowhere
+check "a crash" not sh -c 'kill -KILL $$'
+check "no router" gets '' .store.error status
+check "no other value" not gets text .store.error status
+check "no metrics" not total_reaches request_accepted 1
+check "no report" prints '' report crashed .notices
+finish
+TEXT
+is "a command without an answer passes no check" "$(grep -c '^not ok' "$work/unanswered.out")" 12
 
 inner early <<'TEXT'
 check "fine" true

@@ -96,7 +96,8 @@ check "the first router reports no obstacle" wait_for no_obstacle
 (umask 077 && head -c 16 /dev/urandom | od -An -tx1 | tr -d ' ' >"$work/secret.key")
 ask_of a config add tenants.research rate=1k token-key-file=secret.key >"$work/out"
 ask_of a config commit >"$work/out"
-is "a plain token has no tenants" "$(ask_of a cluster join-token | cut -d. -f2 | base64 -d | grep -c ^tenants)" 0
+plain_token() { ask_of a cluster join-token | cut -d. -f2 | base64 -d; }
+check "a plain token has no tenants" not mentions ^tenants plain_token
 take_tenants() { ask_of a cluster join-token --tenants | ask_of "$1" cluster join --token-file - "${@:2}"; }
 token_at() { ask_of "$1" agent token "$(agent any)" --tenant research; }
 ask_of c config add tenants.other token-key=ffeeddccbbaa99887766554433221100 >"$work/out"

@@ -25,7 +25,7 @@ for one in port1 sl-p1; do check "$one has its link-local address" wait_for has_
 
 # lint: allow limit: one try of a poll
 answered_once() { in_host h1 ping -q -c 4 -i 0.05 -W 1 "$1" | tee "$work/out" | grep -q ' 4 received, 0%'; }
-filtered() { tc filter show dev port1 ingress | grep -q bytecode; }
+filtered() { mentions bytecode tc filter show dev port1 ingress; }
 check "the kernel filters the interface" wait_for filtered
 
 errors() { in_host h1 nstat -asz IcmpInDestUnreachs Icmp6InDestUnreachs | awk '/Unreachs/ {n += $2} END {print n}'; }

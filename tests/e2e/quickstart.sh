@@ -8,7 +8,7 @@ needs tun
 run=("$source_root/scripts/quickstart" --build "$build" --count 500 --rate 2000)
 last_line() { tail -n 1 "$work/out"; }
 nothing_left() {
-  [ ! -e /run/sluice-quickstart ] && [ -z "$(ip netns list)" ] && ! pgrep -f 'sluice-dataplane| console '
+  [ ! -e /run/sluice-quickstart ] && prints '' ip netns list && not pgrep -f 'sluice-dataplane| console '
 }
 lock_is_held() { ! flock --nonblock /run/sluice-quickstart.lock true; }
 

@@ -47,7 +47,7 @@ stop r-cp
 start_controlplane r
 is "deleted and unregistered agents are not restored" "$(who)" "bob registered"
 is "the deleted peer is not restored" "$(get '.peers | length' peer list)" 0
-is "no message was dropped during the restarts" "$(all_drops)" ""
+check "no message was dropped during the restarts" prints '' all_drops
 stop bob
 is "no message was lost" "$(report bob .received)" "$sent"
 

@@ -147,9 +147,15 @@ get() { get_of r "$@"; }
 gets() {
   local wanted=$1 got
   shift
-  got=$(get "$@")
+  got=$(get "$@") || [ -n "$got" ] || return "$no_answer" # Commands that report a problem also fail.
   echo "got $got, wanted $wanted"
   [ "$got" = "$wanted" ]
+}
+# doctor_of ROUTER JQ-FILTER [OPTION...]: as get_of for `doctor`, but fails only if there is no report.
+doctor_of() {
+  local findings
+  findings=$(ask_of "$1" --json doctor "${@:3}") || [ -n "$findings" ] || return
+  query "$2" <<<"$findings"
 }
 
 # ---- Agents.
@@ -219,8 +225,8 @@ send_as() {
   start_send "$@"
   collect "$2"
 }
-# report NAME JQ-FILTER: applies the filter to the JSON output of the process.
-report() { query "$2" "$work/$1.json"; }
+# report NAME JQ-FILTER: applies the filter to the JSON output of the process. It fails if there is none.
+report() { [ -s "$work/$1.json" ] && query "$2" "$work/$1.json"; }
 
 # A stream flows until it is stopped, so it outlasts whatever the script does meanwhile.
 endless=(--count 1000000000)
@@ -271,17 +277,16 @@ metric() {
 }
 # metric_total WHAT: prints the counter sluice_WHAT_total.
 metric_total() { metric "sluice_$1_total"; }
-total_reaches() { [ "$(metric_total "$1")" -ge "$2" ]; }
+total_reaches() {
+  local total
+  total=$(metric_total "$1") && [ -n "$total" ] || return "$no_answer"
+  [ "$total" -ge "$2" ]
+}
 # Prints all drops as "reason=count reason=count".
 all_drops() {
   get '[.ports[].drops[]] | group_by(.reason) | map("\(.[0].reason)=\(map(.count) | add)") | join(" ")' drops
 }
-drops_are() {
-  local got
-  got=$(all_drops)
-  echo "got '$got', wanted '$1'"
-  [ "$got" = "$1" ]
-}
+drops_are() { prints "$1" all_drops; }
 mbufs_free() { get .dataplane.tables.mbufs_free status; }
 # Some buffers may be in drivers and caches, but none may be lost.
 no_leak() {

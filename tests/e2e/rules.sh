@@ -43,11 +43,11 @@ says() {
 start_in h1 recorder tcpdump --immediate-mode -U -i wire1 -w "$work/traffic.pcap" udp
 wait_for logged recorder listening
 is "a message that a rule refuses does not arrive" "$(wait_s=60 says ann 'password = 1234' 5)" "refused by a rule=5"
-is "others do" "$(says ann 'an order' 7)" ""
-is "steered ones go to the capability" "$(says ann 'an invoice' 3)" ""
+check "others do" prints '' says ann 'an order' 7
+check "steered ones go to the capability" prints '' says ann 'an invoice' 3
 is "a rule for some agents refuses theirs" \
   "$(wait_s=60 says ida 'a greeting' 2 --no-register --local 10.77.1.2:7700)" "refused by a rule=2"
-is "and not those of others" "$(wait_s=1 says eva 'a greeting' 2)" ""
+wait_s=1 check "and not those of others" prints '' says eva 'a greeting' 2
 matched() { get '[.rules[] | "\(.name)=\(.matched)"] | join(" ")' rule list; }
 matched_are() { [ "$(matched)" = "$1" ]; }
 check "rule list tells how often each rule matched" \
@@ -91,7 +91,7 @@ with_rules "$secret"
 sed -i '/^rules:/,$d' "$work/r.yaml"
 ask config reload >"$work/out"
 check "without rules" wait_for state_is none
-is "everything is delivered" "$(says ann 'password = 1234' 3)" ""
+check "everything is delivered" prints '' says ann 'password = 1234' 3
 
 # ---- Restart of the dataplane. The control plane ends while the rules are compiled.
 cp "$work/good.yaml" "$work/r.yaml"

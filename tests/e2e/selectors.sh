@@ -29,7 +29,7 @@ unreachable() { [ "$(affected)" = "bob carol printer (unreachable)" ]; }
 check "an agent without a host is marked; one of another tenant is not shown" wait_for unreachable
 becomes "the other tenant has its own" foreign affected 2
 echo '{"order": {"customer": "04711", "city": "zürich"}}' >"$work/other.json"
-is "text stays text, and case counts" "$(affected 1 "$work/other.json")" ""
+check "text stays text, and case counts" prints '' affected 1 "$work/other.json"
 echo '{"order": 4711,}' >"$work/damaged.json"
 ask selector affected --record "$work/damaged.json" >"$work/said" 2>&1 || true
 check "a damaged record is refused with its place" grep -q 'line 1, column 16' "$work/said"

@@ -15,7 +15,7 @@ YAML
 start_router r 1 2
 listen_as h2 bob 10.77.2.1
 start_signer dan h2 10.77.2.1
-is "the store reports no error" "$(get .store.error status)" ""
+check "the store reports no error" prints '' get .store.error status
 
 # Agents of another tenant, to be deleted later.
 for i in {1..400}; do echo "$(agent "other$i") 2 10.77.1.9:$i"; done | ask agent add --from - >"$work/out"
@@ -73,7 +73,7 @@ told() { grep -c "event=$1" "$work/r-cp.log" || true; }
 is_told_once() { [ "$(told store_failed)" = $(($(told store_works) + 1)) ]; }
 check "each failure is logged once" wait_for is_told_once
 
-works() { ! failing; }
+works() { gets '' .store.error status; }
 # Make enough space for the waiting changes, but not for a deletion.
 for _ in {1..40}; do
   truncate -s -4096 "$work/disk/filler"

@@ -20,7 +20,7 @@ ask peer add router-x 10.77.2.9 >"$work/out"
 start_send h1 alice 10.77.1.1 bob "${endless[@]}" --rate 500 --notify
 
 failing() { [ -n "$(get .store.error status)" ]; }
-works() { ! failing; }
+works() { gets '' .store.error status; }
 who() { get '[.agents[]? | "\(.name | split("/")[2]) \(.origin)"] | sort | join(", ")' agent list; }
 # Succeeds if alice's messages are being forwarded.
 flows() {

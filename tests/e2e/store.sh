@@ -55,7 +55,7 @@ is "the same agents are known after a kill" "$(agents)" $((before + 6))
 # ---- The store's directory is moved away, or replaced by another one.
 store=/run/r/state/store
 failing() { get .error store status | grep -q "$1"; }
-works() { [ -z "$(get .error store status)" ]; }
+works() { gets '' .error store status; }
 mv "$store" "$store.moved"
 check "a directory that was moved away is noticed" wait_for failing 'moved away'
 check "the router's status shows it" wait_for bash -c \

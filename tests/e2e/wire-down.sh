@@ -36,7 +36,7 @@ idle "at first"
 ip -n h2 link set dev wire2 down
 ping -q -c 1 -W 1 10.77.2.2 >"$work/out" || true
 check "the port's link is down when the host's interface is down" wait_for link_is p2 false
-has_carrier() { ! ip link show dev "sl-$1" | grep -q NO-CARRIER; }
+has_carrier() { not mentions NO-CARRIER ip link show dev "sl-$1"; }
 check "routing daemons see it at the port's interface in the kernel" wait_for not has_carrier p2
 check "the dataplane logs it" wait_for logged r-dp 'event=port_link port=p2 link=down'
 check "the control plane logs it" wait_for logged r-cp 'event=port_link_down port=p2'

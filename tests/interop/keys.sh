@@ -16,7 +16,7 @@ key_gone() {
   local fingerprint=$1 router
   shift
   for router in "$@"; do
-    [ -z "$(fingerprints "$router" "$(printf '.fingerprint == "%s"' "$fingerprint")")" ] || return 1
+    prints '' fingerprints "$router" "$(printf '.fingerprint == "%s"' "$fingerprint")" || return 1
   done
 }
 # ordered STEP FINGERPRINT CONDITION...: gives the order once, to the first router that has the key, which repeats it to

@@ -53,7 +53,7 @@ write_router x 20 'join: [10.66.0.1]'
 : >"$work/x.log"
 start_router x
 check "a router with another key cannot join" wait_for logged x event=cluster_join_failed
-is "the members do not know it" "$(state_at r1 x)" ""
+check "the members do not know it" prints '' state_at r1 x
 stop x
 
 # The key is changed: routers by our command, the serf agent by its own.

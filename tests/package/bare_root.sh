@@ -64,13 +64,13 @@ power_off server
 everything=$(line_of appliance/install.md)
 machine_by router "$everything"
 is "it has all packages" "$(ours router)" "$(basename -a "$1"/*.deb | cut -d _ -f 1 | LC_ALL=C sort | xargs)"
-is "nothing runs" "$(running router)" ""
+check "nothing runs" prints '' running router
 is "no router is enabled" "$(on router systemctl is-enabled sluice-{dataplane,controlplane,console} | xargs)" \
   "disabled disabled disabled"
 for unit in sluice-{dataplane,controlplane,machine,console,gateway,jobs,agent@x,agent@mcp}.service \
   sluice-machine.timer; do
   # It only warns of a key that this systemd does not know.
-  is "systemd knows all of $unit" "$(on router systemd-analyze verify --man=no "$unit" 2>&1 || echo failed)" ""
+  check "systemd knows all of $unit" prints '' on router sh -c "systemd-analyze verify --man=no '$unit' 2>&1"
 done
 is "an ordinary user gets a reply under sluice dev" \
   "$(on router setpriv --reuid nobody --regid nogroup --clear-groups env -C / HOME=/nonexistent PATH=/usr/bin:/bin \
@@ -113,7 +113,7 @@ check "the line of gateway/a2a.md gives its bridge" on host sluice-a2a --help
 discard host
 
 machine_by host "$(line_of appliance/install.md '# bridges')"
-is "a host with only bridges has no router" "$(installed host | grep -cE '^(librte|sluice(-cli|-gateway)?$)')" 0
+check "a host with only bridges has no router" not mentions '^(librte|sluice(-cli|-gateway)?$)' installed host
 check "sluice-bridge --serve runs sluice-a2a" \
   grep '^usage: sluice-a2a ' <(on host sluice-bridge --serve http://127.0.0.1:9000 --help)
 # Its server takes each call only when the file `go` is there.
@@ -152,8 +152,9 @@ check "offer its server" wait_for 60 on router sluice agent resolve mcp/first
 list_of second >"$roots/host/etc/sluice/agents/mcp.json"
 check "and follow its changes" wait_for 60 on router sluice agent resolve mcp/second
 check "the packages of that host are purged" apt_on host / "apt purge $(ours host)"
-is "which stops and disables the service" \
-  "$(running host)$(find "$roots/host/etc/systemd" "$roots/host/usr/lib/python3" -name 'sluice*')" ""
+check "which stops the service" prints '' running host
+check "and disables it" \
+  not mentions '/(etc/systemd|usr/lib/python3)/' find "$roots"/host/{etc,usr/lib} -name 'sluice*'
 discard host
 
 # ---- A list of servers on the router's host. Like npx, its command puts a program into its home, and runs that.
@@ -192,7 +193,7 @@ is "and stopped" "$(running router)" \
   "sluice-agent@echo sluice-console sluice-controlplane sluice-dataplane $machine"
 cp "$roots/router/etc/sluice/sluice.yaml" "$work/before"
 check "the router is removed" apt_on router / 'apt remove sluice sluice-agent-service'
-is "and nothing runs" "$(running router)" ""
+check "and nothing runs" prints '' running router
 check "its data stay" test -d "$roots/router/var/lib/sluice/store"
 check "it is purged" apt_on router / 'apt purge sluice'
 check "then its data are gone" not test -e "$roots/router/var/lib/sluice"
@@ -257,7 +258,7 @@ upgraded "from 0.2.0" sluice-cli
 check "the command has moved" on router sluice version
 earlier './*.deb'
 upgraded "all packages"
-is "which starts nothing" "$(running router)" ""
+check "which starts nothing" prints '' running router
 check "nor does a second upgrade enable a router" apt_on router /packages 'systemctl disable sluice-{data,control}plane
   apt install --reinstall ./sluice_*.deb; ! systemctl is-enabled sluice-{data,control}plane'
 earlier './sluice{,-cli,-gateway}_*.deb'
@@ -274,7 +275,7 @@ is "and are enabled" \
   "$(on router systemctl is-enabled sluice-{dataplane,controlplane,gateway,console} | sort -u)" enabled
 is "the dataplane forwards on" "$(processes sluice-dataplane)" "$dataplane"
 check "the others have restarted" \
-  not grep -xFf <(grep . <<<"$others") <(processes sluice-{controlplane,gateway,console})
+  not mentions "^($(xargs <<<"$others" | tr ' ' '|'))\$" processes sluice-{controlplane,gateway,console}
 check "the dataplane is replaced" on router sluice dataplane replace
 check "the gateway answers" wait_for 30 by_http router
 discard router

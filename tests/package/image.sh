@@ -13,8 +13,8 @@ modules=$("$(dirname "$0")/../../scripts/npm-modules" --sdk) || exit 1
 load_image "$1"
 
 check "it has no pass" not grep -rlE 'sluice-pass1[._A-Za-z0-9-]{40}' "$rootfs"
-is "no key, no state and nothing setuid" "$(find "$rootfs"/{tmp,share,etc/sluice,etc/ssl/private} -mindepth 1
-  find "$rootfs" -type f \( -name '*.key' -o -name '*.agent' -o -perm /6000 \))" ""
+check "no state" prints '' find "$rootfs" -regex "$rootfs/\(tmp\|share\|etc/sluice\|etc/ssl/private\)/.+"
+check "no key and nothing setuid" prints '' find "$rootfs" -type f \( -name '*.key' -o -name '*.agent' -o -perm /6000 \)
 
 # It has no compiler, Node.js or curl. These come from outside, with their libraries.
 tools=/run/tools

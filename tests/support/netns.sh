@@ -240,7 +240,24 @@ collect() {
 kill9() { stop "$1" KILL; }
 
 logged() { grep -qE -- "$2" "$work/$1.log" 2>/dev/null; }
-not() { ! "$@"; }
+
+# A condition returns this status if it could not look, so that neither the condition nor its negation holds.
+no_answer=125
+# not COMMAND...: succeeds if the command says no. A crash, a missing program or a missing file is no answer.
+not() {
+  local not_status=0
+  "$@" || not_status=$?
+  case $* in
+    grep\ *\ /proc/[0-9]*) ;; # These files vanish with their process.
+    grep\ * | pgrep\ * | test\ * | logged\ *) [ "$not_status" -le 1 ] || not_status=$no_answer ;;
+  esac
+  if [ "$not_status" -ge "$no_answer" ]; then
+    echo "no answer from: $*" >&2
+    return "$no_answer"
+  fi
+  [ "$not_status" -ne 0 ]
+}
+
 now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
 
 # ---- Waiting: always for a condition.
@@ -293,9 +310,16 @@ before_expiry() { wait_for 20 "$@"; }
 # prints WANTED COMMAND...: succeeds if the command does, with this output.
 prints() {
   local printed
-  printed=$("${@:2}") || return
+  printed=$("${@:2}") || return "$no_answer"
   echo "got '$printed', wanted '$1'"
   [ "$printed" = "$1" ]
+}
+
+# mentions PATTERN COMMAND...: succeeds if the command does, and a line of its output matches the extended pattern.
+mentions() {
+  local printed
+  printed=$("${@:2}") || return "$no_answer"
+  grep -E -- "$1" <<<"$printed" || return $(($? == 1 ? 1 : no_answer))
 }
 
 # ---- Verdicts.
@@ -326,14 +350,25 @@ check() {
 }
 
 # is TEXT GOT WANTED: for a result, and for state that must be so at once or must not have changed.
+# Two empty texts do not match if the last command substitution in the arguments has failed.
 is() {
-  if [ "$2" = "$3" ]; then
+  local substitution_status=$?
+  if [ -z "$2$3" ] && [ "$substitution_status" -ne 0 ]; then
+    verdict no "$1"
+    note "the command failed with status $substitution_status"
+  elif [ "$2" = "$3" ]; then
     verdict yes "$1"
   else
     verdict no "$1"
     note "got:    $2"
     note "wanted: $3"
   fi
+}
+
+# at_most TEXT GOT LIMIT UNIT: checks an integer, and prints it so that the log shows the margin.
+at_most() {
+  check "$1 (at most $3 $4)" test "$2" -le "$3"
+  note "$2 $4"
 }
 
 # becomes TEXT WANTED COMMAND...: passes as soon as the command prints this; for state that follows an event.

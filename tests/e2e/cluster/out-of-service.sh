@@ -63,7 +63,7 @@ check "and reaches them" answers direct near
 for n in 1 3; do kill9 r$n-dp && kill9 r$n-cp; done
 ip -n switch link set dev core2 down
 wait_for prints 2 get_of r2 '.cluster.unreachable | length' status
-is "the last survivor stays in service" "$(state_of 2)" ''
+check "the last survivor stays in service" prints '' state_of 2
 check "so does its gateway" wait_for is_healthy g2
 
 kill -STOP "${pid_of[r2-dp]}"

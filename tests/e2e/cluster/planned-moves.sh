@@ -14,7 +14,7 @@ start mover /usr/bin/python3 "$source_root/tests/e2e/cluster/numbered_traffic.py
 start steady /usr/bin/python3 "$source_root/tests/e2e/cluster/numbered_traffic.py" steady mover
 for name in mover steady; do wait_for logged $name sending; done
 
-is "the router leaves no agent behind" "$(get_of r1 '.names | join(" ")' node leave)" ''
+check "the router leaves no agent behind" prints '' get_of r1 '.names | join(" ")' node leave
 stop r1-cp
 start_controlplane r1
 check "the subscriber returns" wait_for prints mover agents_at 1
@@ -23,6 +23,6 @@ touch stop
 for name in mover steady; do
   collect $name
   is "'$name' has received everything once" "$(tail -n 1 $name.log)" "lost [], repeated []"
-  is "'$name' was not warned of a gap" "$(grep 'may have been lost' $name.log || true)" ''
+  check "'$name' was not warned of a gap" not logged $name 'may have been lost'
 done
 finish

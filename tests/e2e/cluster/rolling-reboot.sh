@@ -39,7 +39,7 @@ done
 places() { echo "$(agents_at 1), $(agents_at 2), $(agents_at 3)"; }
 
 for n in 1 2 3; do
-  is "router $n leaves no agent behind" "$(get_of "r$n" '.names | join(" ")' node leave)" ''
+  check "router $n leaves no agent behind" prints '' get_of "r$n" '.names | join(" ")' node leave
   check "its gateway fails the health check" wait_for not is_healthy "g$n"
   is "its status says why" "$(get_of "r$n" .cluster.out_of_service status)" draining
   check "it does not count as ready" not is_ready "r$n"
@@ -50,11 +50,11 @@ for n in 1 2 3; do
 done
 # lint: allow limit: a failback is delayed by up to 45 s on purpose
 check "all agents return" wait_for 120 prints 'a direct python, b node, c client' places
-is "no move was rejected or reported" "$(grep -h 'BAD_TIME\|agent_restless' r?-cp.log)" ''
+check "no move was rejected or reported" not grep 'BAD_TIME\|agent_restless' r?-cp.log
 for name in direct client; do
   stop $name
   is "the caller '$name' ends normally" "$exit_status" 0
-  is "none of its calls has failed or changed its replica" "$(grep -v 'calling\|calls$\|wss:' $name.log | head)" ''
+  check "none of its calls has failed or changed its replica" not grep -v 'calling\|calls$\|wss:' $name.log
   note "$(tail -n 1 $name.log)"
 done
 finish

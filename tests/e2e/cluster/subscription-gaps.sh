@@ -41,5 +41,5 @@ done
 ask_of r2 node leave >out
 stop r1-cp
 start_controlplane r1
-is "a router that has left is not silent" "$(silent_routers)" ''
+check "a router that has left is not silent" prints '' silent_routers
 finish

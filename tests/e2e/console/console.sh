@@ -206,7 +206,7 @@ check "and the first page what to do" shows .finding 'systemctl start sluice-con
 start_controlplane r
 check "the page goes on when it is back" shows .verdict 'Router r'
 
-is "the browser has logged no error" "$(browser_errors)" ''
+check "the browser has logged no error" prints '' browser_errors
 is "and asked no other host" "$(hosts_asked)" 127.0.0.1:9465
 kill -STOP "${pid_of[console]}"
 began=$(now_ms)

@@ -38,7 +38,7 @@ start dev "$sluice" dev --dir "$work/dev"
 export PYTHONPATH=/own
 eval "$("$sluice" dev --dir "$work/dev" --env --timeout 60)"
 is "--env keeps the user's entries first" "$PYTHONPATH" "/own:$(realpath "$source_root/include/sdk/python")"
-check "and adds nothing twice" not grep PATH <<<"$(sluice dev --env)"
+check "and adds nothing twice" not mentions PATH sluice dev --env
 start greet /usr/bin/python3 -m sluice run "$source_root/include/sdk/examples/greet.py"
 is "the example runs after --env" "$(sluice ask @greet --data Ada --wait 60)" 'Hello, Ada'
 

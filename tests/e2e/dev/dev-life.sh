@@ -5,13 +5,13 @@
 
 dev() { "${as_user[@]}" sluice dev "$@"; }
 status_of() { "$@" >"$work/said" 2>&1 && echo 0 || echo $?; }
-nothing_runs() { ! pgrep -a -u nobody -r D,R,S,T; }
-nothing_is_left() { nothing_runs && ! find "$home/tmp" -mindepth 1 | grep .; }
+nothing_runs() { not pgrep -a -u nobody -r D,R,S,T; }
+nothing_is_left() { nothing_runs && prints '' find "$home/tmp" -mindepth 1; }
 
 is "the command has input, output and its own arguments" \
   "$(echo in | dev -- sh -c 'cat; printf "[%s]" "$@"' - '' --json 'a b' 2>&1 | xargs)" 'in [][--json][a b]'
 is "its status is returned" "$(status_of dev -- sh -c 'exit 42') $(status_of dev -- sh -c 'kill -9 $$')" '42 137'
-is "it inherits no descriptor" "$(dev -- sh -c 'ls -l /proc/$$/fd | grep -cE "dev\.lock|\.log$|eventfd"' || true)" 0
+check "it inherits no descriptor" not mentions 'dev\.lock|\.log$|eventfd' dev -- sh -c 'ls -l /proc/$$/fd'
 read -r blocked ignored <<<"$(dev -- awk '/^Sig(Blk|Ign)/ {printf "0x%s ", $2}' /proc/self/status)"
 is "and no blocked or ignored signal" "${ignored:+$(((blocked | ignored) & 0x7fffffff))}" 0
 dev -- sh -c 'sluice answer left & (sh -c "trap \"\" TERM; touch deaf; sleep 1000" &)

@@ -37,8 +37,8 @@ is "the commands that it prints work" \
   "$("${as_user[@]}" sh -ec "$(sed -n 's/^  //p' "$work/dev.log")" 2>/dev/null)" hellohello
 check "no log has the pass or the console's secret" \
   not grep -F -e "${SLUICE_PASS##*.}" -e "${SLUICE_CONSOLE##*=}" "$work/dev.log" "$folder"/*.log
-is "no log has a warning about the router" \
-  "$(grep -hE 'level=(warning|error)' "$folder"/*.log | grep -vE 'link_connect_failed|few_descriptors|_stalled')" ''
+check "no log has a warning about the router" \
+  not mentions 'level=(warning|error)' grep -hvE 'link_connect_failed|few_descriptors|_stalled' "$folder"/*.log
 is "the console shows the router" \
   "$(curl -fsS -H "Authorization: Bearer ${SLUICE_CONSOLE##*=}" "${SLUICE_CONSOLE%%#*}api/status" |
     query .answer.router_name)" dev

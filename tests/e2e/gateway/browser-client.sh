@@ -26,7 +26,7 @@ check "and a stream" shows '#words' a+b+c
 check "it sends a Blob in parts" shows '#count' 3000000
 check "it offers a capability" shows '#state' serving
 is "and answers" "$(printf hello | peer_asks @page/upper)" HELLO
-is "the browser has no complaint" "$(browser_errors)" ''
+check "the browser has no complaint" prints '' browser_errors
 
 visit "http://localhost:8000/?500#$settings"
 check "a page of another origin cannot connect" shows '#state' unreachable

@@ -32,7 +32,8 @@ run() {
 run directly http://127.0.0.1:7000/mcp
 run through http://127.0.0.1:7001/mcp/test
 check "the server passes at least the 37 required scenarios" test "$(wc -l <"$work/directly.passed")" -ge 37
-is "all that pass directly pass through the gateway" "$(comm -23 "$work/directly.passed" "$work/through.passed")" ""
+check "all that pass directly pass through the gateway" \
+  prints '' comm -23 "$work/directly.passed" "$work/through.passed"
 
 # An App has only tools, so the scenarios for resources, prompts and requests for input do not apply to it.
 mkdir "$work/apps"

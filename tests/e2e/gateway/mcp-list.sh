@@ -57,7 +57,7 @@ check "the others have their states and tools" wait_for has_all 'serving disable
 check "the log has what the server has said" wait_for logged bridge 'no \*\*\*'
 check "but nothing has its password" not grep hunter2 "$work"/{bridge.log,dev.log,listed}
 check "the reports are no capability for clients" \
-  not grep _bridges <(curl -fsS -H "Authorization: Bearer $SLUICE_PASS" "$SLUICE_URL/capabilities")
+  not mentions _bridges curl -fsS -H "Authorization: Bearer $SLUICE_PASS" "$SLUICE_URL/capabilities"
 
 start far env SLUICE_ROUTERS=ws://127.0.0.1:8080 "${bridge[@]}" --mcp steady=http://127.0.0.1:9/mcp
 check "a replica that is down on another bridge is listed" \

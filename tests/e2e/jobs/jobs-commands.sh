@@ -29,8 +29,8 @@ install -m 755 "$(program sluice-jobs)" "$prefix/sbin"
 echo '# my own comment' >>"$folder/sluice.yaml"
 run_dev
 check "an unused router is healthy" s status
-is "and has no agent, setting or file for jobs" \
-  "$({ s agent list && cat "$folder/sluice.yaml" && ls "$folder"; } | grep -c jobs || true)" 0
+inventory() { s agent list && cat "$folder/sluice.yaml" && ls "$folder"; }
+check "and has no agent, setting or file for jobs" not mentions jobs inventory
 check "the operator is told why" exits 1 'first use' job list --tenant dev
 s backup plain.backup >/dev/null
 is "its backup has the format of earlier releases" "$(tar -xOf plain.backup sluice-backup | sed -n 1p)" 'format 1'

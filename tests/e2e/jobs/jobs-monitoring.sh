@@ -74,7 +74,7 @@ visit "$link"
 view "jobs?state=failed&id=$(get '.jobs[0].id' job list --state waiting --tenant 1)"
 check "which lists them, without secrets" shows table @report/build 'hidden by api.secrets-need-root'
 check "and says why one waits" shows .facts 'no replica'
-is "without errors" "$(browser_errors)" ''
+check "without errors" prints '' browser_errors
 stop_browser
 commit jobs.service-jobs 4
 becomes "the daemon follows a new limit" 'jobs_nearly_full jobs_failed' problems r

@@ -59,7 +59,7 @@ check "a stream that was cut off is refused" refused 'is truncated' restore - --
 mv $disk/fleet "$work/fleet"
 echo 'no agent' >$disk/fleet
 check "a backup warns of a broken file" grep 'does not start.*fleet' <<<"$(save "$work/broken" 2>&1)"
-check "a dry run judges the files in the backup" not grep warning <<<"$(restore "$backup" --dry-run)"
+check "a dry run judges the files in the backup" not mentions warning restore "$backup" --dry-run
 mv "$work/fleet" $disk/fleet
 check "and warns of them" grep 'does not start.*fleet' <<<"$(restore "$work/broken" --dry-run)"
 check "nothing is restored under a running control plane" refused 'control plane is running' restore "$backup" --replace
@@ -77,7 +77,7 @@ check "a backup without a store replaces none with one" \
 stop r-dp
 find $disk -mindepth 1 -delete
 ask_of s revoke --tenant one "$(agent eve)" --wait 0 >"$work/out" 2>&1 || true
-is_empty() { [ -z "$(ls -A "$disk")" ]; }
+is_empty() { prints '' ls -A "$disk"; }
 head -c -3000 "$backup" >"$work/cut"
 check "a backup that was cut off is refused" refused 'is truncated' restore "$work/cut"
 sed 's/token-key-file/token-key-fi1e/' "$backup" >"$work/changed"

@@ -49,7 +49,7 @@ check "a rollback ends the trial" ask config rollback
 check "all is as before" is_as_before
 in_file() { get '.revisions[] | select(.in_file) | .how' config history; }
 is "the history shows the end of the trial" "$(in_file)" "rollback to 1"
-check "and diff names no file" not grep 'has changed' <(ask config diff)
+check "and diff names no file" not mentions 'has changed' ask config diff
 check "what was tried is kept" grep -rq "$(agent tool)" r.yaml.history/undone
 
 # ---- The file has an edit that was never loaded, and the control plane is killed during the trial.

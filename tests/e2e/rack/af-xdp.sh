@@ -20,7 +20,7 @@ start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
 wait_for logged systemd listening
 NOTIFY_SOCKET=$work/notify start_dataplane r
 start_controlplane r
-has_program() { ip link show dev eth1 | grep -q prog/xdp; }
+has_program() { mentions prog/xdp ip link show dev eth1; }
 is "the ports have their drivers" "$(get '[.dataplane.ports[].driver] | join(" ")' status)" "net_af_xdp net_af_packet"
 check "the interface has an XDP program" has_program
 check "the router's kernel answers through the port" wait_for in_host h1 ping -c 1 -W 1 10.77.1.1

@@ -22,7 +22,7 @@ $tenants
 YAML
 interfaces() { find /sys/class/net -name 'sl-*' -printf '%f\n' | sort | xargs; }
 index_of() { cat "/sys/class/net/$1/ifindex"; }
-filtered() { tc filter show dev "$1" ingress | grep -q bytecode; }
+filtered() { mentions bytecode tc filter show dev "$1" ingress; }
 crash() { kill9 r-cp && kill9 r-dp; }
 start_router r
 wait_for filtered eth2

@@ -93,7 +93,8 @@ check "other members have to wait for a restart" grep -qE 'members.*restart|rest
   <(reload_with "  - {name: up, members: [$(member 1), $(member 3)], bond: active-backup}" 2>&1)
 stop r-dp
 is "the dataplane stops cleanly" "$exit_status" 0
-is "the kernel has its interfaces back" "$(tc filter show dev m1 ingress && tc filter show dev m1 egress)" ""
+filters() { tc filter show dev m1 ingress && tc filter show dev m1 egress; }
+check "the kernel has its interfaces back" prints '' filters
 check "no error is logged" not logged r-dp 'level=error'
 
 # ---- A member that is late, and one that is made anew.

@@ -28,7 +28,7 @@ switch_uses() {
   ip -n switch route replace fd55::/64 "${hops6[@]}"
 }
 own_routes() { for family in -4 -6; do ip "$family" -j route show proto 76; done | jq -rs '[add[].dst] | join(" ")'; }
-own_routes_are() { [ "$(own_routes)" = "$1" ]; }
+own_routes_are() { prints "$1" own_routes; }
 all_used() { for neighbor in "$@"; do uses "$neighbor" || return; done; }
 
 make_network
@@ -44,7 +44,7 @@ wait_for all_used 10.77.{1,2}.2 fd77:{1,2}::2
 check "two gateways share the flows" wait_for share_is 40 60 "${four[@]}"
 check "those of IPv6, too" wait_for share_is 40 60 "${six[@]}"
 is "the machine keeps its default route" "$(ip -j route get 10.50.0.2 | jq -r '.[0].dev')" management
-is "nothing is dropped" "$(all_drops)" ""
+check "nothing is dropped" prints '' all_drops
 
 switch_uses 3
 ping_as far ann 10.255.0.1 ann --count 1 --timeout 10 >"$work/out" 2>&1 || true

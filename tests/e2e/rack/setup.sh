@@ -81,7 +81,9 @@ check "and a device that no machine has" says 1 'try.yaml:[0-9]+:[0-9]+: ports\[
   config check /etc/sluice/try.yaml
 
 # ---- The report, and the way back.
-has_no_secret() { ! grep -F -e "$(cat /etc/sluice/main.key)" -e "$(sed -n 's/^pass: //p' "$first/echo.agent")" "$1"; }
+has_no_secret() {
+  not grep -F -e "$(cat /etc/sluice/main.key)" -e "$(sed -n 's/^pass: //p' "$first/echo.agent")" "$1"
+}
 has_all() {
   local part
   for part in "${@:2}"; do grep -q -- "$part" "$1" || { echo "no $part"; return 1; }; done
@@ -112,5 +114,5 @@ wait_for flock -n /run/sluice/dataplane.lock true
 check "a killed dataplane leaves its interface" test -e /sys/class/net/sl-agents
 check "--undo cleans up after it" says 0 '^remove what the dataplane has left' setup --undo
 check "the interface is gone" not test -e /sys/class/net/sl-agents
-is "and so is the filter that kept frames from the kernel" "$(tc filter show dev eth1 ingress)" ""
+check "and so is the filter that kept frames from the kernel" prints '' tc filter show dev eth1 ingress
 finish

@@ -57,7 +57,7 @@ start bird bird -f -c "$work/bird.conf" -s "$work/bird.ctl"
 start_in switch switch bird -f -c "$work/switch.conf" -s "$work/switch.ctl"
 check "each link has 40 to 60 % of the flows, which arrive in order from the service address" shared
 note "$(<"$work/share")"
-is "none is dropped" "$(all_drops)" ""
+check "none is dropped" prints '' all_drops
 is "or takes the general path" "$(counted general)" 0
 
 listen_as far bob "$service"

@@ -8,7 +8,7 @@ prepare_nics 2
 shown() { get ".ports[0] | $2" port show "$1"; }
 commit() { ask config "$@" >"$work/out" && ask config commit; }
 rejects() { refused "$1" commit "${@:2}" && ask config discard; }
-reports() { get '.problems[].message' status | grep -E "$1"; }
+reports() { mentions "$1" get '.problems[].message' status; }
 # lint: allow limit: one try of a poll
 pings() { in_host "h$1" ping -q -c 1 -W 1 "10.77.$1.1"; }
 nic_port() { echo "  - {name: p$1, device: '$(nic_address "$1")', addresses: [10.77.$1.1/24]}"; }

@@ -72,7 +72,8 @@ wait_ready r
 pid_of[r-dp]=$(get .dataplane.pid status)
 is "the port stays disabled" "$(shown p2 '"\(.disabled) \(.link_up)"')" 'true false'
 check "its statistics say so" grep -E '^p2 +disabled' <(ask stats)
-is "this is not a problem" "$(problem port_down)$(problem member_unusable)" ''
+check "this is not a problem" prints '' problem port_down
+check "nor is its NIC unusable" prints '' problem member_unusable
 check "it does not answer" not in_host h2 ping -c 1 -W 0.3 10.77.2.1
 is "and receives nothing" "$(get '.ports[0].counters.frames' stats --port p2)" 0
 for name in p2 both; do check "$name is enabled" ask port enable "$name"; done

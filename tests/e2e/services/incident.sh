@@ -45,13 +45,12 @@ firing() { alerts_in 'ALERTS{alertstate="firing"}'; }
 marked() { get_of r2 '[.services[] | select(.problem != "") | "\(.name): \(.problem)"] | join(", ")' service list; }
 # warned_by_doctor [OPTION]: prints the services that make it fail.
 warned_by_doctor() {
-  { ask_of r1 --json doctor "$@" || true; } |
-    jq -r '[.problems[] | select(.service != "" and .severity == "warn") | .service] | sort | join(" ")'
+  doctor_of r1 '[.problems[] | select(.service != "" and .severity == "warn") | .service] | sort | join(" ")' "$@"
 }
 # values_of COMMAND: prints each change of its output during HOLD_S.
 values_of() {
   local end=$((SECONDS + ${HOLD_S:-10}))
-  while ((SECONDS < end)); do "$1" && sleep 2; done | uniq
+  while ((SECONDS < end)); do "$1" && sleep 2 || exit; done | uniq
 }
 photograph() {
   [ -n "${SCREENSHOTS:-}" ] || return 0
@@ -60,7 +59,7 @@ photograph() {
 }
 
 wait_for prints 14 get_of r1 '[.services[] | select(.health == "good")] | length' service list
-is "404s, denied callers, hedged calls and streams mark no service" "$(values_of marked)" ''
+check "404s, denied callers, hedged calls and streams mark no service" prints '' values_of marked
 wanted=
 if [ "$incident" != none ]; then
   wanted="SluiceService${alert_of[$incident]:-Degraded} ledger"
@@ -76,7 +75,7 @@ if [ "$incident" != none ]; then
   case $incident in
     stops) is "its callers keep their own problems" "$(warned_by_doctor)" 'checkout ledger payments web' ;;
     slow | errors)
-      is "no service fails doctor" "$(warned_by_doctor)" ''
+      check "no service fails doctor" prints '' warned_by_doctor
       is "the culprit fails doctor --strict" "$(warned_by_doctor --strict)" ledger
       ;;
   esac
@@ -87,6 +86,6 @@ if [ "$incident" != none ]; then
   becomes "the alert ends with the fault" '' firing
 fi
 is "no other alert has fired" "$(alerts_in 'count_over_time(ALERTS{alertstate="firing"}[1h])')" "$wanted"
-is "the console has no errors" "$(browser_errors)" ''
+check "the console has no errors" prints '' browser_errors
 stop_browser
 finish

@@ -49,7 +49,7 @@ asks() {
   in_host h1 "$sluice" --json ask "$2" --file "$work/$1.agent" --data hello --timeout 60 |
     query '"\(.reply) \(.caller.service // "in clear")"'
 }
-advice() { { ask --json doctor || true; } | query '.problems[] | select(.name == "calls_in_clear") | .message'; }
+advice() { doctor_of r '.problems[] | select(.name == "calls_in_clear") | .message'; }
 
 # capture WORD: makes every kind of call, and leaves what the members' host has seen in $work/WORD.pcap.
 capture() {
@@ -63,7 +63,7 @@ capture() {
 }
 # readable WORD: prints the kinds of payload in that capture.
 readable() {
-  { grep -aoE "$1-(all|capability|large|name|part|post|send|upload)|REPLICA" "$work/$1.pcap" || true; } |
+  { grep -aoE "$1-(all|capability|large|name|part|post|send|upload)|REPLICA" "$work/$1.pcap" || [ $? = 1 ]; } |
     sed "s/$1-//" | LC_ALL=C sort -u | xargs
 }
 
@@ -121,8 +121,8 @@ check "config check says what going back would break" \
   gets 2 '[.warnings[].message | select(test("agents of tenant 1 "))] | length' config check
 configure required $old
 capture sealed
-is "a capture has no payload" "$(readable sealed)" ""
-is "doctor has no more advice" "$(advice)" ""
+check "a capture has no payload" prints '' readable sealed
+check "doctor has no more advice" prints '' advice
 is "a pass with --call works by UDP" "$(asks narrow @echo)" "hello e2e/test/member"
 check "and members hold it to its claim" refused "may not call 'split'" \
   in_host h1 "$sluice" ask @split --file "$work/narrow.agent" --data x

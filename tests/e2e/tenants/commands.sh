@@ -26,7 +26,7 @@ commit() { SUDO_USER=somebody-else ask config set "$@" && SUDO_USER=somebody-els
 # ---- The log.
 bank=$(agent bank)
 member agent list >"$work/out"
-is "a command that only reads is not logged" "$(last)" ""
+check "a command that only reads is not logged" prints '' last
 token=$(member agent token "$bank" --tenant 1)
 becomes "a token is" "user=4242 call=Agents.Token subject=\"agent=$bank tenant=1\" result=ok" last
 member agent add "$bank" 10.77.2.2:7700 --tenant 1 >"$work/out"

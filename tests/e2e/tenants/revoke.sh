@@ -11,7 +11,7 @@ start_cluster 'r s t' 'role: trunk' 'leases: {restart-grace-s: 1}'
 for name in "${routers[@]}"; do check "router $name finds the others" wait_for agrees "$name"; done
 ask_of s store backup /run/s/backup >"$work/out"
 
-has_agent() { [ "$(get_of "$1" "[.agents[] | select(.name == \"$2\")] | length" agent list)" = 1 ]; }
+has_agent() { prints 1 get_of "$1" "[.agents[] | select(.name == \"$2\")] | length" agent list; }
 registers() { # HOST SHORT ROUTER-ADDRESS ROUTER
   options "$2" "$3" 1 "$4"
   in_host "$1" "$sluice" ping "router/$4" "${given[@]}" --count 1

@@ -80,7 +80,7 @@ check "a member gets no token" refused 'only root' as_logged_in agent token "$(a
 check "the confined control plane sees who asked" logged sluice-controlplane 'user=4242 login=4243 .*result=refused'
 
 # ---- Drop-ins.
-lacks() { get '[.problems[].message | capture("the drop-in (?<name>[a-z-]+)").name] | join(" ")' doctor; }
+lacks() { doctor_of r '[.problems[].message | capture("the drop-in (?<name>[a-z-]+)").name] | join(" ")'; }
 is "the doctor names the drop-in for TAP ports" "$(lacks)" tap
 sed -i '/^  - {name: local/a\  - {name: p3, device: "net_af_xdp0,iface=eth3", addresses: [10.77.3.1/24]}' \
   /etc/sluice/sluice.yaml
@@ -89,7 +89,7 @@ chown 4242 /etc/sluice/sluice.yaml
 is "the doctor names all that are missing" "$(lacks)" "af-xdp tap other-users"
 check "the package's script installs them" in_systemd sh -s configure 0.2.0 \
   <"$source_root/config/deploy/debian/sluice.postinst"
-is "then none is missing" "$(lacks)" ""
+check "then none is missing" prints '' lacks
 check "the dataplane starts with them" systemctl restart sluice-dataplane sluice-controlplane
 wait_ready r
 forward "messages flow into the AF_XDP port" h3 10.77.3.1 h1 10.77.1.1
@@ -106,7 +106,7 @@ check "the units stop" systemctl stop sluice-console sluice-controlplane sluice-
 is "none has failed or was restarted" \
   "$(systemctl show --value -p Result -p NRestarts sluice-{console,controlplane,dataplane} | xargs)" \
   "success 0 success 0 success 0"
-check "the XDP program is gone" not grep -q prog/xdp <(ip link show dev eth3)
+check "the XDP program is gone" not mentions prog/xdp ip link show dev eth3
 in_systemd sh -c 'rm -r /etc/sluice/* /var/lib/sluice /etc/systemd/system/sluice-dataplane.service.d'
 systemctl daemon-reload
 check "one command restores it" ask restore /root/saved/r.backup

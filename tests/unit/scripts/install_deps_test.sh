@@ -30,9 +30,9 @@ check "Ubuntu is said to be untested" grep -q 'this is ubuntu 24.04, which is un
 is "and is tried" "${said##*$'\n'}" "$done_line"
 for system in 'debian 11' 'ubuntu 22.04' 'outdated 1'; do
   check "$system is rejected" grep "$system is not supported" <<<"$(on "${system% *}" "${system#* }" run build)"
-  is "before anything is installed" "$(cat "$work/installed")" ''
+  check "before anything is installed" prints '' cat "$work/installed"
 done
-is "no architecture was added" "$(grep -c add-architecture "$work/calls" || true)" 0
+check "no architecture was added" not grep add-architecture "$work/calls"
 is "packages for arm64" "$(on debian 13 arm64)" "$done_line"
 check "need their architecture" grep -qx -- '--add-architecture arm64' "$work/calls"
 said=$(install_deps --check build)

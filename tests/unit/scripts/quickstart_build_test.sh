@@ -26,7 +26,7 @@ add_target jobs controlplane/jobs/sluice-jobs
 optional_programs() { find build -name 'sluice-*' -printf '%f\n' | sort | xargs; }
 
 check "the plain quickstart builds" scripts/quickstart
-is "it omits the optional programs" "$(optional_programs)" ''
+check "it omits the optional programs" prints '' optional_programs
 check "--all builds in the same directory" scripts/quickstart --all
 is "it adds both programs" "$(optional_programs)" 'sluice-gateway sluice-jobs'
 finish
