@@ -25,7 +25,7 @@ kill9 a-cp
 check "requests and replies flow through router b" wait_flowing 4000 forwarded b
 stop ann
 tail -n 1 "$work/ann.log" >"$work/ann.json"
-# AgentFleet.EachKindOfCallGoesOnSoonAfterTheFirstRouterHasDied asserts the time.
+# AgentFleet.EachKindOfCallGoesOnSoonAfterTheFirstRouterHasDied and recovery-times.sh assert the time.
 note "$(cat "$work/ann.json")"
 is "no request is lost" "$(report ann .failed)" 0
 finish

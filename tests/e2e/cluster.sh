@@ -15,6 +15,7 @@ switch() { ip -n switch "$@"; }
 routers=()
 dataplane_lines=()  # of each router's configuration, for write_router
 dead_after_ms=      # empty: the default
+declare -A cluster_keys_of=() # as cluster_keys, by router
 cluster_keys=       # further keys of the section cluster, each after a comma
 more_ports=         # lines for further ports of each router
 short_times='leases: {default-s: 5, min-s: 1, grace-s: 1, restart-grace-s: 2}
@@ -58,7 +59,7 @@ ports:
 $(port "$number")
 $more_ports
   - {name: core, device: "net_af_packet0,iface=core-$name", $keys, addresses: [192.0.2.$number/24]}
-cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local$probes$cluster_keys}
+cluster: {bind: 0.0.0.0, join: [192.0.2.1], profile: local$probes$cluster_keys${cluster_keys_of[$name]:-}}
 $sections
 $tenants
 YAML

@@ -26,14 +26,14 @@ check "a router without a daemon does not miss the jobs in its backup" not grep 
 
 role_of() { sed -nE 's/.* event=(active|standby|split) .*/\1/p' "$work/$1.log" | tail -n 1; }
 cut_off() { for network in lan core web; do ip -n switch link set dev "${network}1" nomaster; done; }
-# takes_over DAEMON WHEN COMMAND...
+# takes_over DAEMON SECONDS WHEN COMMAND...: the limit begins when the command returns.
 takes_over() {
   local began_ms
+  "${@:4}" >"$work/out"
   began_ms=$(now_ms)
-  "${@:3}" >"$work/out"
-  becomes "$1 takes over when $2" active role_of "$1"
-  check "and accepts jobs" wait_for "$sluice" job submit @work --data 'echo again' --file "$work/probe.agent"
+  check "$1 takes over within $2 s when $3" wait_for "$2" prints active role_of "$1"
   note "that took $(($(now_ms) - began_ms)) ms"
+  check "and accepts jobs" wait_for "$sluice" job submit @work --data 'echo again' --file "$work/probe.agent"
 }
 site_file probe 3
 start_submitter 100 0.5
@@ -41,14 +41,14 @@ wait_for logged submitter enough
 id=$("$sluice" job submit @work --data resume --attempts 1 --file "$work/probe.agent")
 wait_for logged w saved
 
-takes_over j2 "the host of j1 is cut off" cut_off
+takes_over j2 25 "the host of j1 is cut off" cut_off
 for network in lan core web; do ip -n switch link set dev "${network}1" master $network; done
 becomes "j1 returns as a standby" standby role_of j1
 wait_for site_agrees
 is "the running job resumes from its checkpoint" \
   "$("$sluice" job result "$id" --timeout 60 --file "$work/probe.agent")" half
 
-takes_over j1 "j2 stops" stop j2
+takes_over j1 7 "j2 stops" stop j2 # Waiting for its lease to expire would take longer.
 launch_jobs j2 r2
 sed -i 's/, database-file: [^}]*//' "$work/r3.yaml"
 ask_of r3 config reload >"$work/out"
@@ -57,6 +57,6 @@ check "a daemon with its own database does not serve" wait_for has_problem jobs_
 check "and never did" not logged j3 event=serving
 wait_for logged j2 event=standby
 rest_ms 5000 # j1 looks for standbys every 2 s.
-takes_over j2 "the router of j1 leaves" ask_of r1 node leave
+takes_over j2 20 "the router of j1 leaves" ask_of r1 node leave
 verify_submitter
 finish

@@ -13,9 +13,8 @@ start fragile bash -c 'while true; do "$@"; done' - \
 
 for slots in 1 4; do
   start_worker "slots$slots" "slots$slots" $slots
-  durations=$("${submitter[@]}" live_calls "@slots$slots") || true
-  check "live calls pass 1,000 jobs that wait for $slots slots" test -n "$durations"
-  note "the slowest one waited for $durations job durations"
+  at_most "live calls pass 1,000 jobs that wait for $slots slots" \
+    "$("${submitter[@]}" live_calls "@slots$slots" "$work/slots$slots.log")" $((3 * slots)) jobs
 done
 
 start_worker old work
@@ -34,10 +33,10 @@ verify_submitter
 id=$(job submit '@work and not beta' --data resume)
 wait_for logged new saved
 kill9 new
-killed_ms=$(now_ms)
 start_worker next work
+# lint: allow limit: twice the promised time
+check "the attempt of a killed worker ends after 15 s" wait_for 30 logged next '^ran resume'
 is "the job of a killed worker resumes from its checkpoint" "$(result_of "$id")" half
-note "that took $(($(now_ms) - killed_ms)) ms"
 
 is "a blocked event loop does not cause a second run" "$(result_of "$blocked") $(runs_of blocked 'block 45')" '45 1'
 collect poison 200 # lint: allow limit: each crash costs the attempt's silence of 15 s

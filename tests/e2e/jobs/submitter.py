@@ -43,8 +43,8 @@ async def stream(agent, count, pause):
     print(f"{len(confirmed)} jobs, {len(seen)} of them read twice; the longest gap in submissions was {gap:.1f} s")
 
 
-async def live_calls(agent, to):
-    """Prints how many job durations the slowest of ten live calls waits behind 1,000 jobs."""
+async def live_calls(agent, to, worker_log):
+    """Prints how many of 1,000 jobs start while a live call waits, leaving out the two slowest of ten calls."""
     jobs, waits = [], []
 
     async def submit(_):
@@ -53,12 +53,13 @@ async def live_calls(agent, to):
     await in_parallel(submit, range(1000))
     for _ in range(10):
         await asyncio.sleep(0.33)
-        began = time.monotonic()
-        await agent.request(to, "echo live", timeout=20)
-        waits.append(time.monotonic() - began)
+        with open(worker_log) as log:
+            log.read()
+            await agent.request(to, "echo live", timeout=60)
+            waits.append(log.read().partition("echo live")[0].count("sleep"))
     assert (await jobs[-1].status()).state == "waiting"
     await in_parallel(lambda job: job.cancel(), jobs)
-    print(f"{max(waits) / 0.2:.2f}")
+    print(sorted(waits)[-3])  # A busy machine can delay a call before it reaches the worker.
 
 
 async def poison(agent):

@@ -106,8 +106,8 @@ for cut in "${cuts[@]}"; do
   check "the member is $state" wait_for gets "$state" ".ports[0].bond.members[$((n - 1))].state" port show up
   wait_for switch_uses 1
   end_flows
-  # Bonds.ASilentMemberIsLeftOutAfterThreeSeconds asserts the time.
-  note "$kind $n is cut: the longest pause is $pause_ms ms"
+  # Bonds.ASilentMemberIsLeftOutAfterThreeSeconds asserts the exact time.
+  at_most "$kind $n is cut: flows pause for the short LACP timeout" "$pause_ms" 15000 ms
   is "$kind $n is cut: all flows go on" "$broken" 0
   "set_$kind" "$n" up
   check "it returns" wait_for is_whole

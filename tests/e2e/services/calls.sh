@@ -17,6 +17,13 @@ start_role() {
     /usr/bin/python3 "$source_root/tests/e2e/services/calls.py" "$3" "$work/$2.agent" "${@:4}"
 }
 
+# start_session HOST SHORT ROLE [ARGUMENT...]: starts an agent of sessions.py, with its JSON in $work/SHORT.json.
+start_session() {
+  # shellcheck disable=SC2016  # for the inner shell
+  start_in "$1" "$2" bash -c 'exec "${@:2}" >"$1"' - "$work/$2.json" \
+    /usr/bin/python3 "$source_root/tests/e2e/services/sessions.py" "$3" "$work/$2.agent" "${@:4}"
+}
+
 # serving ROUTER COUNT: succeeds if so many agents with the role `serve` offer all their capabilities.
 serving() { [ "$(get_of "$1" '.members | length' agent resolve work)" = "$2" ]; }
 

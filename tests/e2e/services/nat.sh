@@ -1,18 +1,12 @@
 #!/usr/bin/env bash
 # Agents reach a router of a cluster through source and destination NAT, with leases of an hour. The gateway h1 forgets
-# its mappings again and again, and the agents come back. The times are asserted by
+# its mappings again and again, and the agents come back. The times are asserted by recovery-times.sh,
 # AgentFleet.ALostMappingIsSoonRepaired and
 # SessionChangesTest.AnIdleAgentFindsALostMappingWithAndWithoutSourceGuard.
 # shellcheck source=tests/e2e/cluster.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../cluster.sh"
 # shellcheck source=tests/e2e/services/calls.sh
 . "$(dirname "$0")/calls.sh"
-# start_session HOST SHORT ROLE [ARGUMENT...]: starts an agent of sessions.py, with its JSON in $work/SHORT.json.
-start_session() {
-  # shellcheck disable=SC2016  # for the inner shell
-  start_in "$1" "$2" bash -c 'exec "${@:2}" >"$1"' - "$work/$2.json" \
-    /usr/bin/python3 "$source_root/tests/e2e/services/sessions.py" "$3" "$work/$2.agent" "${@:4}"
-}
 side_by_side
 start_cluster 'r s' 'role: trunk' 'leases: {default-s: 3600, restart-grace-s: 2}'
 check "the routers find each other" wait_for agrees r

@@ -5,12 +5,6 @@
 . "$(dirname "$0")/../router.sh"
 # shellcheck source=tests/e2e/services/calls.sh
 . "$(dirname "$0")/calls.sh"
-# start_session HOST SHORT ROLE [ARGUMENT...]: starts an agent of sessions.py, with its JSON in $work/SHORT.json.
-start_session() {
-  # shellcheck disable=SC2016  # for the inner shell
-  start_in "$1" "$2" bash -c 'exec "${@:2}" >"$1"' - "$work/$2.json" \
-    /usr/bin/python3 "$source_root/tests/e2e/services/sessions.py" "$3" "$work/$2.agent" "${@:4}"
-}
 write_router r <<YAML
 $two_ports
 # A short heartbeat needs no clock. After the control plane has stalled, no lease ends for restart-grace-s.
