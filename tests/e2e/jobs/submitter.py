@@ -55,7 +55,7 @@ async def live_calls(agent, to, worker_log):
         await asyncio.sleep(0.33)
         with open(worker_log) as log:
             log.read()
-            await agent.request(to, "echo live", timeout=60)
+            await agent.request(to, "echo live", timeout=20)
             waits.append(log.read().partition("echo live")[0].count("sleep"))
     assert (await jobs[-1].status()).state == "waiting"
     await in_parallel(lambda job: job.cancel(), jobs)
