@@ -4,6 +4,7 @@
 #include <linux/if.h>
 #include <linux/if_tun.h>
 #include <poll.h>
+#include <sched.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -17,6 +18,7 @@
 #include <span>
 #include <string>
 #include <system_error>
+#include <thread>
 #include <vector>
 
 namespace {
@@ -65,6 +67,7 @@ class Direction {
     }
   }
 
+  bool is_busy() const noexcept { return frames_.size() > 32; }
   Clock::time_point next_arrival() const {
     return frames_.empty() ? Clock::time_point::max() : frames_.front().arrival;
   }
@@ -109,6 +112,9 @@ int create_tap(const std::string& name) {
       if (taps[i].revents != 0) directions[i % 2].receive(taps[i].fd, taps[i ^ 1].fd);
     for (Direction& direction : directions)
       direction.deliver();
+    // Like a NIC that moderates its interrupts, a busy link handles its frames in batches.
+    if (std::ranges::any_of(directions, &Direction::is_busy))
+      std::this_thread::sleep_for(std::chrono::microseconds(100));
   }
 }
 
@@ -120,6 +126,9 @@ int main(int argc, char** argv) {
                  argv[0]);
     return 2;
   }
+  // At a normal priority, frames would be late whenever a polling worker occupies the core.
+  if (const sched_param priority{1}; ::sched_setscheduler(0, SCHED_FIFO, &priority) != 0)
+    std::perror("the delay may be inexact without a real-time priority");
   try {
     forward({std::stod(argv[1]), std::stod(argv[2]), std::stod(argv[3]), std::stod(argv[4])},
             {argv + 5, argv + argc});
