@@ -167,6 +167,28 @@ TEST_F(LongPath, AReceiverThatRestartsWithAnEarlierReleaseGetsNoTransferBeyondIt
   EXPECT_EQ(received_.size(), 4600U);
 }
 
+TEST_F(LongPath, ACallerThatRestartsFillsTheLinkAgain) {
+  stream(160 * kNsPerMs, true);
+  world_.reply(b_, request_, "", SLUICE_PART | SLUICE_LAST);
+  while (world_.next(a_, 100 * kNsPerMs)) {
+  }
+  world_.start(a_);
+  open_ = 0;
+  EXPECT_LT(transfer_ms(5'000'000), 115U);
+}
+
+// With 256 open transfers, these requests would take 320 ms.
+TEST_F(LongPath, TheWindowGrowsAlthoughRepliesReplaceAcknowledgements) {
+  Outcome outcome;
+  for (int round = 0; round < 2; ++round) {
+    for (int i = 0; i < 4000; ++i)
+      ask(to(b_), 100);
+    outcome = run();
+  }
+  EXPECT_EQ(outcome.replies, 4000U);
+  EXPECT_LT(outcome.took_ns, 100 * kNsPerMs);
+}
+
 TEST_F(LongPath, ChunksFillThePathAndStillWaitForTheirReader) {
   stream(160 * kNsPerMs, true);
   EXPECT_GT(stream(40 * kNsPerMs, true), 4000U);

@@ -47,9 +47,17 @@ class Acknowledgements {
   bool has_overflow() const noexcept { return !overflow_.empty(); }
   PacketWindow pop_overflow() { return overflow_.pop(); }
 
-  // Returns true once after this agent's count of socket drops has changed.
-  bool take_drop_count(std::uint64_t count) noexcept {
-    return std::exchange(stated_drops_, count) != count;
+  // Fragments acknowledge packets too, but only an acknowledgement frame states the allowance and
+  // the socket's drops. Returns whether one is needed, which it regularly is on a busy long path.
+  bool must_state_limits(std::uint64_t drops, bool is_busy_long_path) const noexcept {
+    constexpr std::uint32_t kIntervalPackets = 128;
+    return (drops != stated_drops_ ||
+            (is_busy_long_path && packets().next() - stated_at_ >= kIntervalPackets)) &&
+           packets().map() != 0;
+  }
+  void note_limits_stated(std::uint64_t drops) noexcept {
+    stated_drops_ = drops;
+    stated_at_ = packets().next();
   }
 
   // Queues an accept frame, which is sent when the acknowledgement is due.
@@ -82,6 +90,7 @@ class Acknowledgements {
   std::vector<std::uint64_t> accepts_;  // the transfer numbers of the queued accept frames
   std::uint64_t due_ns_ = kNever;
   std::uint64_t stated_drops_ = 0;
+  std::uint32_t stated_at_ = 0;             // the next packet when the limits were last stated
   std::uint32_t first_unacknowledged_ = 0;  // the lowest packet since mark_sent(), or 0
   bool is_due_ = false;
 };

@@ -10,9 +10,11 @@ namespace sluice::agentlib {
 
 bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
   Acknowledgements& acks = peer.acks();
-  if (!acks.has_overflow() && acks.take_drop_count(tally_[Counter::kDroppedSocket]) &&
-      acks.packets().map() != 0) {
-    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);  // Other frames lack the count.
+  const bool is_busy_long_path =
+      peer.sender().path().capacity().packets() >= limits::kMaxChunksInFlight;
+  if (!acks.has_overflow() &&
+      acks.must_state_limits(tally_[Counter::kDroppedSocket], is_busy_long_path)) {
+    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
     return true;
   }
   if (acks.has_overflow()) {  // These go first, or their packets would count as lost.
@@ -81,6 +83,7 @@ void FrameWriter::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* 
   if (peer->incarnation() != 0) f.map.set(peer->acks().packets().map());
   f.heard.set(static_cast<std::uint32_t>(peer->incarnation()));
   peer->acks().mark_sent();
+  if (kind == FrameKind::kAck) peer->acks().note_limits_stated(tally_[Counter::kDroppedSocket]);
 }
 
 void FrameWriter::write_refusal(const Refusal& refusal, Datagram& out, std::uint64_t now_ns) {

@@ -16,7 +16,6 @@ bool Peer::set_incarnation(std::uint64_t incarnation) {
   incoming_.forget_transfers();
   features_ = 0;
   knows_features_ = false;
-  knows_allowance_ = false;
   sender_.path().set_allowance(0);
   recognised_ns_ = 0;
   return true;

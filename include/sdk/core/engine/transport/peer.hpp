@@ -99,20 +99,14 @@ class Peer {
   bool knows_features() const noexcept { return knows_features_; }
   // `feature` is an agent_feature.
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
-  // Reads the peer's limits from a frame. Only acknowledgement frames state the allowance, and
-  // quick replies replace those, so a busy long path asks for one.
+  // Reads the peer's limits from a frame. Only acknowledgement frames state all of them.
   void take_limits(const Frame& frame, std::uint64_t now_ns) noexcept {
     Path& path = sender_.path();
     path.set_credit(frame.credit.get());
-    if (frame.kind() == FrameKind::kAck) {
-      path.set_allowance(frame.transfer.get());
-      const std::uint16_t overflows = frame.message_type.get();
-      if (std::exchange(overflows_, overflows) != overflows && knows_allowance_)
-        path.note_overflow(now_ns);
-      knows_allowance_ = true;
-    } else if (!knows_allowance_ && path.capacity().packets() >= limits::kMaxChunksInFlight) {
-      request_probe();
-    }
+    if (frame.kind() != FrameKind::kAck) return;
+    const std::uint16_t overflows = frame.message_type.get();
+    if (std::exchange(overflows_, overflows) != overflows) path.note_overflow(now_ns);
+    path.set_allowance(frame.transfer.get());
   }
   // Returns the frame flags without those that the peer's current process does not understand. The
   // peer may have restarted with an older release since a message was queued.
@@ -227,7 +221,6 @@ class Peer {
   std::uint16_t overflows_ = 0;  // the count of socket drops that the peer has last stated
   std::uint8_t echoes_ = 0;      // echo replies from a peer that has never sent a frame
   bool knows_features_ = false;
-  bool knows_allowance_ = false;
   bool owes_replies_ = false;
   Pending pending_;
   Pacing pacing_;
