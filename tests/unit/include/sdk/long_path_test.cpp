@@ -177,6 +177,17 @@ TEST_F(LongPath, ACallerThatRestartsFillsTheLinkAgain) {
   EXPECT_LT(transfer_ms(5'000'000), 115U);
 }
 
+TEST_F(LongPath, AnOutageOfTheRouterDoesNotEndSlowStart) {
+  world_.weather().loss = 1;
+  ask(to(b_), 100);
+  EXPECT_FALSE(world_.next(a_, 500 * kNsPerMs));
+  world_.weather().loss = 0;
+  world_[a_].repeat_all(world_.now_ns);
+  world_.flush(a_);
+  EXPECT_EQ(run().replies, 1U);
+  EXPECT_LT(transfer_ms(5'000'000), 115U);
+}
+
 // With 256 open transfers, these requests would take 320 ms.
 TEST_F(LongPath, TheWindowGrowsAlthoughRepliesReplaceAcknowledgements) {
   Outcome outcome;

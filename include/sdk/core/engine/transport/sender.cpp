@@ -546,6 +546,7 @@ void Sender::probe(std::uint64_t now_ns) {
 
 void Sender::repeat_all() {
   path_.forgive();
+  explore_path();
   sounds_ = false;
   for (const auto& message : messages_)
     message->hold_ns = std::min<std::uint64_t>(message->hold_ns, 1);  // it goes on at once
@@ -557,6 +558,7 @@ void Sender::repeat_all() {
 
 Sender::Arrived Sender::restart(std::uint32_t first_new, std::uint64_t proof_due_ns) {
   Arrived old;
+  explore_path();
   reserved_bytes_ = 0;
   for (std::size_t i = messages_.size(); i-- > 0;) {
     Outgoing& message = *messages_[i];

@@ -280,6 +280,13 @@ class Sender {
     path_.measured(now_ns - acknowledged.time_ns);
     path_.capacity().note_round_trip(now_ns - acknowledged.time_ns, now_ns);
   }
+  // After an outage or a restart, the path may be another one, and the losses were not congestion.
+  void explore_path() noexcept {
+    path_.congestion().restart();
+    path_.capacity() = {};
+    path_.capacity().note_idle();
+    recovery_ = next_packet_;
+  }
   void queue(Outgoing& message);
   void begin_waiting();
   bool pass_lane(Outgoing& message, bool is_last_piece);
