@@ -8,7 +8,7 @@
 passed=0
 failed=0
 failures=()  # a line for each, because the end of a long output must say what went wrong
-skipped=()   # 'NAME: REASON' for each test that this machine cannot run; only with SLUICE_MAY_SKIP=1
+skipped=()   # 'NAME: REASON' for each test that this machine cannot run
 restriction= # if set, the reason why the tests of the suite `privileged` cannot run
 
 # count_case LABEL COMMAND...: counts one case, which passes if COMMAND succeeds.
@@ -55,13 +55,14 @@ install_beside_build() {
 # report_totals FILE: the end of a script with the option --totals FILE; without a file, prints its last lines.
 report_totals() {
   if [ "${#skipped[@]}" -gt 0 ]; then
-    say "skipped, because this machine cannot run them:"
+    say "${#skipped[@]} skipped, because this machine cannot run them:"
     printf '  %s\n' "${skipped[@]}" | sort
   fi
   if [ -n "$1" ]; then
     printf '%s\n' "$passed $failed" "${failures[@]}" >"$1"
   else
     print_failures
+    [ "${SLUICE_MAY_SKIP:-}" = 1 ] || skipped=() # The last line of CI has a fixed form.
     say "$passed passed, $failed failed${skipped[0]:+, ${#skipped[@]} skipped}"
   fi
   [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]
