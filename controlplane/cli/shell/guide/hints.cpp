@@ -196,6 +196,7 @@ std::string failure_hint(const Invocation& args, const Error& error) {
   const std::string value = args.text(first.name);
   if (is_misplaced_file(command, value)) return std::string(kFileAdvice);
   if (message.contains("sluice ") || lower_case(message).contains("did you mean")) return {};
+  if (message.contains("never receives its own messages")) return {};  // The name is correct.
   if (message.contains("; it may offer"))
     return "'sluice pass create SERVICE --offer CAPABILITY' makes a pass that allows it";
   if (message.contains("refused: pass") && message.contains(" expired at "))
