@@ -147,7 +147,10 @@ get() { get_of r "$@"; }
 gets() {
   local wanted=$1 got
   shift
-  got=$(get "$@") || [ -n "$got" ] || return "$no_answer" # Commands that report a problem also fail.
+  if ! got=$(get "$@") && [ -z "$got" ]; then # Commands that report a problem also fail.
+    ask tenant list >/dev/null || return "$no_answer"
+    return 1 # The router is running, and has not found the item.
+  fi
   echo "got $got, wanted $wanted"
   [ "$got" = "$wanted" ]
 }
