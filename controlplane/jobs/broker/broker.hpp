@@ -101,7 +101,7 @@ class Broker {
     return clock_.steady_ms() < lost_ms_ + 86'400'000 ? lost_transactions_ : 0;
   }
   // Only the thread that runs a task may call this, between the task's `work` and its `finish`.
-  std::int64_t reusable_mb() { return database_.reusable_bytes() >> 20; }
+  Database& database() noexcept { return database_; }
 
  private:
   static constexpr std::int64_t kOutageMs = 5000;

@@ -162,14 +162,11 @@ void Daemon::start_task(Broker::Task task) {
   const bool measures_disk = !sqlite_directory_.empty() && port_.now_ns() >= measure_disk_ns_;
   if (measures_disk) measure_disk_ns_ = port_.now_ns() + 100 * kNsPerMs;
   finish_task_ = std::move(task.finish);
-  // The unused space in the file is of no help unless the disk has room for the WAL.
-  const std::int64_t wal_mb = std::min<std::int64_t>(64, limits_.min_free_mb / 2);
-  database_thread_.post({}, [this, work = std::move(task.work), measures_disk, wal_mb] {
+  const std::int64_t min_free_mb = limits_.min_free_mb;
+  database_thread_.post({}, [this, work = std::move(task.work), measures_disk, min_free_mb] {
     work();
-    if (measures_disk) {
-      measured_free_mb_ = free_mb(sqlite_directory_);
-      if (measured_free_mb_ > wal_mb) measured_free_mb_ += broker_.reusable_mb();
-    }
+    const auto disk_mb = [this] { return free_mb(sqlite_directory_); };
+    if (measures_disk) measured_free_mb_ = broker_.database().free_mb(disk_mb, min_free_mb);
     is_task_done_.store(true, std::memory_order_release);  // pairs with the exchange in turn()
     ::eventfd_write(task_event_.get(), 1);
   });

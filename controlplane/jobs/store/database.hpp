@@ -58,7 +58,8 @@ class Database {
   Result<Recovery> recover(const StoredClock& clock);
   // Returns how many transactions have been found missing since the last call.
   std::int64_t take_lost() noexcept { return std::exchange(lost_, 0); }
-  std::int64_t reusable_bytes() { return sql_ ? sql_->reusable_bytes() : 0; }
+  // Returns the space for new jobs in an SQLite database. `disk_mb` measures the free disk space.
+  std::int64_t free_mb(const std::function<std::int64_t()>& disk_mb, std::int64_t min_free_mb);
 
  private:
   // Connects if necessary, and checks the schema version, the key and the database's id.

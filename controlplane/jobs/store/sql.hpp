@@ -43,6 +43,8 @@ class Sql {
   virtual void abort_stale_writers() {}
   // Returns the unused space in an SQLite file, which new rows fill before the file grows.
   virtual std::int64_t reusable_bytes() { return 0; }
+  // Returns the space of SQLite's WAL to the file system, unless a backup is reading.
+  virtual void truncate_wal() {}
 };
 
 Result<std::unique_ptr<Sql>> open_sqlite(const std::string& path);

@@ -72,6 +72,8 @@ class Sqlite final : public Sql {
     return ok ? rows[0][0].number * rows[1][0].number : 0;
   }
 
+  void truncate_wal() override { checkpoint(); }
+
  private:
   struct Finalize {
     void operator()(sqlite3_stmt* statement) const noexcept { sqlite3_finalize(statement); }

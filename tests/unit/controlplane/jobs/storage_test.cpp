@@ -190,6 +190,21 @@ TEST_F(Jobs, FinishedJobsAreDeleted) {
   EXPECT_EQ(pages(), at_start);
 }
 
+TEST_F(Jobs, TheWalOfEarlierTransactionsDoesNotBlockNewJobs) {
+  const std::string file = folder_ + "/small-disk.db";
+  Database database(
+      {.connect = [&] { return open_sqlite(file); }, .expected_file = file + ".expected"}, 1);
+  ASSERT_TRUE(database.acquire(0, true));
+  const Sql::Statement fill{"CREATE TABLE filler AS SELECT zeroblob(20 << 20)"};
+  ASSERT_TRUE(open_sqlite(file).value()->run({&fill, 1}, Sql::kWrite));
+  const auto disk_mb = [&] {
+    using std::filesystem::file_size;
+    return 64 - static_cast<std::int64_t>((file_size(file) + file_size(file + "-wal")) >> 20);
+  };
+  EXPECT_EQ(database.free_mb(disk_mb, 16), 24) << "a WAL of full size is faster to write";
+  EXPECT_EQ(database.free_mb(disk_mb, 32), 44);
+}
+
 TEST(JobVault, HidesAndBindsEachPart) {
   Vault vault({1});
   const LaneKey lane{1, "a/b/c", "@work"};
