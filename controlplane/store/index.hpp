@@ -50,7 +50,8 @@ struct IndexOptions {
   // Memory for the overlays of all shards. As much again is in use while full overlays are written
   // to disk.
   std::uint64_t overlay_bytes = std::uint64_t{64} << 20;
-  unsigned workers = 1;  // number of compaction threads
+  std::uint64_t log_reserve_bytes = std::uint64_t{1} << 20;  // See LogOptions::reserve_bytes.
+  unsigned workers = 1;                                      // number of compaction threads
   // Rate limit for compaction; 0 means no limit. The limit is lifted if writes would have to stop.
   std::uint64_t bytes_per_second = 0;
   bool verify_after_open = true;  // check every file in the background after opening

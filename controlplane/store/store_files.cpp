@@ -56,7 +56,8 @@ void StoreFiles::start_log(const LogEnd& end) {
                            {.directory = manifest_.directory(),
                             .store = manifest_.current().store,
                             .fsync = options_.fsync,
-                            .fsync_interval = options_.fsync_interval},
+                            .fsync_interval = options_.fsync_interval,
+                            .reserve_bytes = options_.log_reserve_bytes},
                            end);
 }
 

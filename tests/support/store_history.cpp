@@ -29,6 +29,7 @@ store::IndexOptions options(const std::string& directory, store::Fsync fsync) {
           .lanes = 2,
           .fsync = fsync,
           .overlay_bytes = 1 << 19,
+          .log_reserve_bytes = 1 << 14,  // The simulated disk copies the reserve many times.
           .verify_after_open = false};
 }
 

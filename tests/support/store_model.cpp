@@ -50,8 +50,7 @@ std::string StoreModel::key(unsigned number) const {
 }
 
 store::WriteBatch StoreModel::batch(std::uint64_t number) const {
-  std::seed_seq sequence{shape_.seed, shape_.seed >> 32, number, number >> 32};
-  std::mt19937_64 random(sequence);
+  std::mt19937_64 random(shape_.seed * 0x9e3779b97f4a7c15 + number);
   store::WriteBatch batch;
   unsigned operations = 1 + static_cast<unsigned>(random() % shape_.largest_batch);
   if (random() % 50 == 0) operations *= 10;
