@@ -82,7 +82,7 @@ void run_seed(std::uint64_t seed, Seal seal) {
   }
   EXPECT_EQ(fleet.memory(), 0u);
   check_reports(site,
-                !site.routers.reported.has_moved && std::ranges::count(faults, Fault::kCrash) == 0);
+                site.routers.reported.moves == 0 && std::ranges::count(faults, Fault::kCrash) == 0);
 }
 
 TEST(AgentFleet, EveryPromiseHoldsUnderFaults) {
@@ -173,7 +173,11 @@ TEST(AgentFleet, CallsAreCountedExactlyUnderHeavyLossAlsoByAProgramThatCloses) {
     caller.close();
     site.agenda.run(2 * kNsPerSecond);
     EXPECT_FALSE(caller.is_alive());
-    check_reports(site, true);
+    // The loss can make the caller change routers. It then discards one report at most.
+    const auto& numbers = site.routers.reported.numbers.at(caller.id());
+    const std::size_t missing = *numbers.rbegin() - numbers.size();
+    EXPECT_LE(missing, site.routers.reported.moves);
+    check_reports(site, missing == 0);
   });
 }
 

@@ -176,7 +176,7 @@ void Routers::take_request(const Arrival& in) {
   Place& other = registration.is_standby ? agent.first : agent.standby;
   if (!registration.is_standby && registration.capabilities.empty() && place.until_ns != 0 &&
       place.router != in.router) {
-    reported.has_moved = true;
+    ++reported.moves;
   }
   place = {in.router, in.from, agenda_.now_ns() + kLeaseS * kNsPerSecond};
   if (other.router == in.router) other = {};
@@ -212,6 +212,7 @@ void Routers::take_report(const Arrival& in) {
   reply(HeartbeatState::kReported);
   if (!is_later_report(envelope.message_type.get(), agent.report[in.router])) return;
   agent.report[in.router] = envelope.message_type.get();
+  reported.numbers[envelope.source].insert(agent.report[in.router]);
   // The control plane's reader needs protobuf, which a build of only the agent library lacks.
   ProtobufReader rows(
       {reinterpret_cast<const char*>(in.message.payload.data()), in.message.payload.size()});

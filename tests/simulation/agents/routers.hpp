@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -42,7 +43,9 @@ class Routers {
     std::uint64_t calls = 0;
     std::uint64_t failed = 0;
     std::uint64_t timed = 0;
-    bool has_moved = false;  // an agent that offers nothing, to another first router
+    // How often an agent that offers nothing has changed its first router.
+    std::size_t moves = 0;
+    std::map<Id, std::set<std::uint16_t>> numbers;  // These reports of each agent were counted.
   } reported;
   bool has_control_plane = true;
   std::uint64_t epoch_ns = kEpochNs;  // The correct wall clock is this far ahead of the agenda.
