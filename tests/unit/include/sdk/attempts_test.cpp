@@ -80,6 +80,25 @@ TEST_F(Crashes, TheFirstRequestToAnAgentRunsOnce) {
   EXPECT_EQ(failure.delivered, SLUICE_MAYBE_DELIVERED);
 }
 
+// ---- Replicas that die in the middle of a reply.
+
+TEST_F(Transport, ARepeatableStreamIsNotRepeatedAfterItsFirstChunk) {
+  world_.offer(b_, any_.id);
+  ask(any_, 10, {.flags = SLUICE_REPEATABLE | SLUICE_PART});
+  const auto request = world_.next(b_, kNsPerSecond);
+  ASSERT_TRUE(request);
+  world_.reply(b_, request->id, "first", SLUICE_PART);
+  ASSERT_EQ(world_.next(a_, kNsPerSecond).value_or(Event{}).kind, SLUICE_EVENT_PART);
+  world_.flush(a_);
+  world_.offer(c_, any_.id);
+  world_.stop(b_);
+  const Outcome outcome = run();
+  EXPECT_EQ(handled_[c_], 0U);
+  ASSERT_EQ(outcome.failures.size(), 1U);
+  EXPECT_EQ(outcome.failures[0].reason, SLUICE_LOST_CONTACT);
+  EXPECT_NE(outcome.failures[0].delivered, SLUICE_NOT_DELIVERED);
+}
+
 // ---- First contact.
 
 TEST_F(Transport, ARuleRejectsOnlyTheFirstRequestThatItMatches) {

@@ -1,9 +1,11 @@
 // The engine's server part on a transport, without a caller. The tests play the requesters.
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
 #include "sdk/core/engine/server/server_side.hpp"
+#include "sluice/agent/pass.hpp"
 #include "tests/unit/include/sdk/part_fixture.hpp"
 
 namespace sluice::agentlib {
@@ -49,6 +51,22 @@ TEST_F(ServerPart, HandlesARepeatedRequestOnce) {
   EXPECT_EQ(fetch(), 0U);
 }
 
+TEST_F(ServerPart, RefusesAMessageThatResumesAfterTheReassemblyTimeout) {
+  Frame frame = make_frame(FrameKind::kPiece, 1);
+  frame.size.set(6);
+  frame.packet.set(1);
+  server_.messages().take_piece(peer_, from_peer(frame, "abc"), frame, now_ns_);
+  ASSERT_FALSE(sent_to(peer_).empty());
+  now_ns_ += peer_.reassembly_timeout_ns();
+  ASSERT_EQ(peer_.incoming().expire(peer_.reassembly_timeout_ns(), now_ns_).size(), 1U);
+  frame.offset.set(3);
+  frame.packet.set(2);
+  server_.messages().take_piece(peer_, from_peer(frame, "def"), frame, now_ns_);
+  EXPECT_EQ(refusal().reason, RefuseReason::kAbandoned);
+  EXPECT_TRUE(sent_to(peer_).empty()) << "an acknowledgement would confirm the delivery";
+  EXPECT_EQ(server_.handlers().waiting(), 0U);
+}
+
 TEST_F(ServerPart, InvitesARefusedOfferWhenTheSlotIsFree) {
   use_one_slot();
   receive(1);
@@ -72,6 +90,23 @@ TEST_F(ServerPart, DeniesPlaintextWhereCallersAreListed) {
   receive(1);
   EXPECT_EQ(refusal().type, denied_type::kClear);
   EXPECT_EQ(server_.handlers().waiting(), 0U);
+}
+
+TEST_F(ServerPart, AdmitsAListedServiceOnlyFromItsTenant) {
+  const std::vector<std::string> callers = {"acme/prod/web", "acme/prod/shop@2"};
+  const std::uint64_t address = load<Big64>(kSelf.bytes.data()).get();
+  access_.allow(address, CallerList::parse(callers, 1).value());
+  const auto denial_of = [&](const std::string& service, std::uint16_t tenant) {
+    const auto claims = std::make_shared<agent::PassClaims>();
+    claims->service = service;
+    claims->tenant = tenant;
+    const PeerIdentity caller(service + "/1", "", claims, false, 0);
+    return access_.denial(&caller, address);
+  };
+  EXPECT_EQ(denial_of("acme/prod/web", 1), 0);
+  EXPECT_EQ(denial_of("acme/prod/web", 2), denied_type::kCallers);
+  EXPECT_EQ(denial_of("acme/prod/shop", 2), 0);
+  EXPECT_EQ(denial_of("acme/prod/shop", 1), denied_type::kCallers);
 }
 
 TEST_F(ServerPart, ACancelledRequestKeepsItsSlotUntilItsHandlerEnds) {

@@ -124,6 +124,15 @@ TEST_F(EvacuationTest, ItWaitsForAnAgentThatIsFinishingItsCalls) {
   EXPECT_TRUE(evacuation_.is_over());
 }
 
+TEST_F(EvacuationTest, ItWaitsForAnAgentThatIsOnlyAStandbyAtAnotherRouter) {
+  renew("a/b/c/1", 1000);
+  claims_.set(0, {.id = id_of_name("a/b/c/1"), .tenant = 1, .kind = ClaimKind::kStandby});
+  begin(1005);
+  EXPECT_FALSE(evacuation_.is_over());
+  claims_.set(0, {.id = id_of_name("a/b/c/1"), .tenant = 1, .kind = ClaimKind::kRegistered});
+  EXPECT_TRUE(evacuation_.is_over());
+}
+
 TEST_F(EvacuationTest, ItWaitsWhileBothRoutersServeAnAgent) {
   bool is_handing_over = true;
   evacuation_.set_handing_over([&](const Id&) { return is_handing_over; });

@@ -85,6 +85,19 @@ TEST_F(OwnLogTest, WhatTheOthersNeedNotKnowMakesNoBatch) {
   EXPECT_EQ(log.version(), 1u);
 }
 
+TEST_F(OwnLogTest, AChangeBetweenActiveAndStandbyIsReplicated) {
+  std::map<Id, Claim> claims;
+  for (const bool standby : {false, true, false}) {
+    ASSERT_TRUE(registry.directory.claim(
+        {.id = id_of(1), .tenant = 1, .kind = AgentKind::kRegistered, .standby = standby},
+        ClaimSource::kMessage, 10));
+    ASSERT_TRUE(log.cut()) << "standby: " << standby;
+    apply(log.batch(log.version()), claims);
+    EXPECT_EQ(claims[id_of(1)].kind, standby ? ClaimKind::kStandby : ClaimKind::kRegistered);
+    expect_sums_of(claims);
+  }
+}
+
 TEST_F(OwnLogTest, AgentsThatExistAtTheStartAreVersionZero) {
   add(1);
   add(2, AgentKind::kPeer);
