@@ -196,6 +196,20 @@ void add_all(std::vector<Row>& rows) {
        .frames = {build(packet)},
        .expected = by_port({{packet, kMembers[1]}}),
        .counters = dropped("replicated") + " 0.copies=1 0.copies_dropped=1 2.egress_frames=1"});
+  // In each address family, the copy fills the MTU of one member and exceeds that of the other.
+  const auto small_mtus = [](World& world) {
+    group(GroupPolicy::kRoundRobin, kMembers)(world);
+    world.set_adjacency(kMembers[0], AdjacencyState::kUp, kNoIndex, 20 + 8 + 64 + 200);
+    world.set_adjacency(kMembers[1], AdjacencyState::kUp, kNoIndex, 20 + 8 + 64 + 199);
+    world.set_adjacency(kMembers[2], AdjacencyState::kUp, kNoIndex, 40 + 8 + 64 + 200);
+    world.set_adjacency(kMembers[3], AdjacencyState::kUp, kNoIndex, 40 + 8 + 64 + 199);
+  };
+  rows.push_back(
+      {.name = "all_whose_mtu_is_large_enough",
+       .set_up = small_mtus,
+       .frames = {build(packet)},
+       .expected = by_port({{packet, kMembers[0]}, {packet, kMembers[2]}}),
+       .counters = dropped("replicated") + " 0.copies=2 0.copies_dropped=2 1.egress_frames=2"});
   rows.push_back({.name = "all_are_down",
                   .set_up =
                       [](World& world) {

@@ -123,6 +123,19 @@ TEST_F(Jobs, ARetrySkipsTheDelayUnlessARestoreHasFailedTheJob) {
   EXPECT_NE(token_of(id), 0U);
 }
 
+TEST_F(Jobs, ARetriedJobGetsAllItsAttemptsAgain) {
+  const std::string id = submit("&attempts=2");
+  for (const bool is_retried : {false, true}) {
+    if (is_retried) ask("retry", id);
+    EXPECT_EQ(field(id, "attempt"), "0");
+    refuse(id);
+    ASSERT_EQ(field(id), "waiting");
+    run(60'000);
+    refuse(id);
+    ASSERT_EQ(field(id), "failed");
+  }
+}
+
 TEST_F(Jobs, ARetriedJobIsNoLongerSuspectedOfCrashingWorkers) {
   const std::string id = submit("&attempts=2");
   refuse(id, SLUICE_LOST_CONTACT);

@@ -379,6 +379,24 @@ TEST_F(BridgeHoldTest, AMessageWhoseWayAppearedMeanwhileGoesBack) {
   EXPECT_EQ(held(), 0u);
 }
 
+TEST_F(BridgeHoldTest, AMessageDoesNotOvertakeHeldOnes) {
+  const std::uint32_t hop = adjacency(2, AdjacencyState::kUnresolved);
+  route(kOther, hop);
+  hand_over(kOther);
+  bridge->run(now_ns);
+  ASSERT_EQ(held(), 1u);
+  rte_mbuf* later = message_to(kOther, 0, kTenant, 0);
+  ASSERT_NE(later, nullptr);
+  ASSERT_EQ(rte_ring_sp_enqueue(worker.rings.to_hold, later), 0);
+  resolve(hop, AdjacencyState::kUp);
+  bridge->run(now_ns);
+  void* first = nullptr;
+  ASSERT_EQ(rte_ring_sc_dequeue(worker.rings.release, &first), 0);
+  EXPECT_NE(first, later);
+  rte_pktmbuf_free(static_cast<rte_mbuf*>(first));
+  EXPECT_EQ(released(), 1u);
+}
+
 // In each case the pipeline would hold the message again. It must not bounce between manager and
 // worker, but wait and expire at its deadline.
 struct Members {

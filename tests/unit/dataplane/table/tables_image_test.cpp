@@ -10,6 +10,7 @@
 #include <random>
 #include <vector>
 
+#include "dataplane/table/route_cache.hpp"
 #include "dataplane/table/tables.hpp"
 #include "tests/support/eal.hpp"
 #include "tests/support/image_file.hpp"
@@ -135,6 +136,23 @@ TEST_F(TablesImageTest, DeletingWhatTheImageHasLeavesAMark) {
   set(1, to(0, 5));
   EXPECT_EQ(look(1), plain(to(0, 5)));
   EXPECT_EQ(tables_->deletion_marks(), 0U);
+}
+
+TEST_F(TablesImageTest, WorkersForgetCachedRoutesThatTheDeltaOverrides) {
+  RouteCache cache(*RouteCache::allocate(kAnyNode), 42);
+  const auto cached = [&](const Id& id) {
+    cache.follow(tables_->changes);
+    Action found;
+    cache.look_up(*tables_->routes.load(), &id, 1, &found);
+    return plain(found);
+  };
+  commit({{id_of(1), at(1, 111)}, {id_of(2), at(2, 222)}}, 1);
+  ASSERT_EQ(cached(id_of(1)), plain(to(1, 111)));
+  set(1, to(0, 100));
+  EXPECT_EQ(cached(id_of(1)), plain(to(0, 100)));
+  ASSERT_EQ(cached(id_of(2)), plain(to(2, 222)));
+  erase(2);
+  EXPECT_NE(cached(id_of(2)).kind(), ActionKind::kAdjacency);
 }
 
 TEST_F(TablesImageTest, AFullDeltaRefusesTheMark) {
