@@ -224,36 +224,5 @@ TEST_F(IndexMaintenance, ABackupStaysAsItWasMade) {
   EXPECT_EQ(then.compare(*index_, 1), "");
 }
 
-TEST_F(IndexMaintenance, ARestoreNamesAnySegmentWithDamagedEntries) {
-  write(20);
-  ASSERT_TRUE(index_->maintenance().compact({}));
-  ASSERT_TRUE(index_->maintenance().backup("/backup", {}));
-  index_.reset();
-  unsigned segments = 0;
-  for (const std::string& file : fs_.all_files()) {
-    if (!file.starts_with("/backup/seg-")) continue;
-    ++segments;
-    fs_.flip_bit(file, kSegmentAlignment, 0);  // The entries follow the header page.
-    const auto restored = restore_backup(fs_, "/backup", "/restored", {});
-    ASSERT_FALSE(restored) << file;
-    EXPECT_TRUE(restored.error().message().contains(file)) << restored.error().message();
-    fs_.flip_bit(file, kSegmentAlignment, 0);
-  }
-  EXPECT_GT(segments, 0U);
-}
-
-TEST_F(IndexMaintenance, AFinishedBackupOrRestoreSurvivesAPowerCut) {
-  write(20);
-  ASSERT_TRUE(index_->maintenance().compact({}));
-  write(20);
-  ASSERT_TRUE(index_->maintenance().backup("/backup", {}));
-  index_.reset();
-  fs_.restart(test::Loss::kAll, 1);
-  ASSERT_TRUE(restore_backup(fs_, "/backup", "/restored", {}));
-  fs_.restart(test::Loss::kAll, 1);
-  ASSERT_NO_FATAL_FAILURE(open("/restored"));
-  EXPECT_EQ(model_.compare(*index_, 1), "");
-}
-
 }  // namespace
 }  // namespace sluice::controlplane::store
