@@ -12,6 +12,15 @@ class Expected:
     reason: str
     output: str = ""
     limit_s: int = 0
+    old_sdks: bool | None = None
+
+
+def applicable(entries: list[Expected], old_sdks: bool) -> list[Expected]:
+    """Returns the entries for this kind of run. Raises ValueError if a reason does not excuse its difference."""
+    for entry in entries:
+        if not entry.reason.startswith(("Reworded: ", "Corrected: ")):
+            raise ValueError(f"'{entry.check}' may differ only through reworded text or a corrected result")
+    return [entry for entry in entries if entry.old_sdks in (None, old_sdks)]
 
 
 @dataclasses.dataclass

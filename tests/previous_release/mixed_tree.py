@@ -8,11 +8,14 @@ import subprocess
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-# Scenarios also run the examples and the manual's code blocks, which users of that release have copied.
-FROM_RELEASE = ("tests/", "README.md", "config/manual/", "config/deploy/examples/", "include/sdk/examples/")
+# Scenarios also use the examples, the manual's code blocks and the API's schema, which users have copied.
+FROM_RELEASE = ("tests/", "README.md", "config/manual/", "config/deploy/examples/", "include/sdk/examples/",
+                "controlplane/api/proto/")
+# What runs on the hosts of agents, which users upgrade later than their routers.
+SDKS = ("include/", "dataplane/bridges/")
 LIBRARY = "include/sdk/core/libsluice-agent.so.0"
-# Links and launchers that meson creates when it configures a build, so that no test lists them.
-CONFIGURED = ("controlplane/cli/console-pages", "controlplane/cli/sdk-*", "dataplane/bridges/sluice-*",
+# Files that meson creates when it configures a build, so that no test lists them.
+CONFIGURED = ("controlplane/cli/console-pages", "meson-info/intro-buildoptions.json", "dataplane/bridges/sluice-*",
               "include/sdk/core/libsluice-agent.so")
 
 
@@ -25,11 +28,17 @@ def copy(source: Path, target: Path) -> None:
     shutil.copy2(source, target, follow_symlinks=False)
 
 
-def add_sources(tree: Path, commit: str) -> None:
+def extract(tree: Path, commit: str, *paths: str) -> None:
+    tree.mkdir(parents=True, exist_ok=True)
+    subprocess.run(["tar", "-x", "-C", tree], input=output_of("git", "archive", commit, *paths), check=True)
+
+
+def add_sources(tree: Path, commit: str, old_sdks: bool) -> None:
+    old = FROM_RELEASE + SDKS if old_sdks else FROM_RELEASE
     for name in output_of("git", "ls-files", "-z", "--cached", "--others", "--exclude-standard").decode().split("\0"):
-        if name and not name.startswith(FROM_RELEASE) and os.path.lexists(ROOT / name):
+        if name and not name.startswith(old) and os.path.lexists(ROOT / name):
             copy(ROOT / name, tree / name)
-    subprocess.run(["tar", "-x", "-C", tree], input=output_of("git", "archive", commit, *FROM_RELEASE), check=True)
+    extract(tree, commit, *old)
 
 
 def add_programs(tree: Path, build: Path) -> None:
@@ -40,10 +49,24 @@ def add_programs(tree: Path, build: Path) -> None:
     for name in names:
         if (build / name).exists():
             copy(build / name, tree / "build" / name)
+    for name, target in (("sdk-python", "include/sdk/python"), ("sdk-library", "build/include/sdk/core")):
+        (tree / "build/controlplane/cli" / name).symlink_to(tree / target)
+
+
+def use_old_library(tree: Path, commit: str) -> None:
+    """Builds the release's library once, and makes the bridges and `sluice dev` use it."""
+    release = tree.with_name(commit)
+    if not (release / "build" / LIBRARY).exists():
+        shutil.rmtree(release, ignore_errors=True)
+        extract(release, commit)
+        output_of("meson", "setup", release / "build", release, "-Dagent-only=true", "-Dtests=false")
+        output_of("ninja", "-C", release / "build", LIBRARY)
+    for path in [release / "build" / LIBRARY, *release.glob("build/dataplane/bridges/sluice-*")]:
+        copy(path, tree / path.relative_to(release))
 
 
 def compile_contract_program(tree: Path) -> None:
-    """Compiles the old C++ program with the current headers. The scenario compiles the C program itself."""
+    """Compiles the old C++ program with the tree's headers. The scenario compiles the C program itself."""
     program, library = tree / "build/tests/e2e/contract-in-cxx", tree / "build" / LIBRARY
     program.parent.mkdir(parents=True, exist_ok=True)
     output_of("clang++-19", "-std=c++23", "-pthread", "-I", tree / "include",

@@ -15,7 +15,7 @@ import tomllib
 from pathlib import Path
 
 import mixed_tree
-from differences import Expected, surprises
+from differences import Expected, applicable, surprises
 
 OUTPUT = mixed_tree.ROOT / "build-previous-release"
 TREE = OUTPUT / "tree"
@@ -32,6 +32,10 @@ class Scenario:
     def log(self) -> Path:
         return OUTPUT / f"{Path(self.name).name}.tap"
 
+    @property
+    def uses_sdks(self) -> bool:
+        return any(name in self.programs for name in ("agent_shared", "if_plain_library"))
+
     def run(self, limit_s: int) -> str:
         """Returns the output. The scenario's PID namespace ends all its processes when it is killed."""
         with self.log.open("wb") as log:
@@ -45,7 +49,7 @@ class Scenario:
 def scenarios_of(commit: str) -> list[Scenario]:
     """Returns the rows of the suite e2e in that commit, the longest first."""
     table = mixed_tree.output_of("git", "show", f"{commit}:tests/e2e/meson.build").decode()
-    rows = table.partition("'e2e': [\n")[2].partition("\n  ],")[0].splitlines()
+    rows = table.partition("'e2e': [\n")[2].partition("\n  ],")[0].replace("\n     ", " ").splitlines()
     scenarios = []
     for row in rows:
         match = re.fullmatch(r" *\['(.+?)', \[(.*)\], (\d+)(, '.*')?\],", row)
@@ -85,18 +89,21 @@ def main() -> int:
     parser.add_argument("--build", type=Path, default=mixed_tree.ROOT / "build", help="use this build as it is")
     parser.add_argument("--jobs", type=int, default=1, help="the number of scenarios that run at the same time")
     parser.add_argument("--no-retry", action="store_true", help="run each scenario only once")
+    parser.add_argument("--old-sdks", action="store_true", help="use the release's library, SDKs and bridges")
     options = parser.parse_args()
 
     listing = tomllib.loads(Path(__file__).with_name("differences.toml").read_text())
     commit = listing.pop("commit")
     scenarios = scenarios_of(commit)
-    expected = {select(scenarios, [name])[0]: [Expected(**entry) for entry in entries]
+    expected = {select(scenarios, [name])[0]: applicable([Expected(**entry) for entry in entries], options.old_sdks)
                 for name, entries in listing.items()}
-    chosen = select(scenarios, options.names) or scenarios
+    chosen = select(scenarios, options.names) or [each for each in scenarios if each.uses_sdks or not options.old_sdks]
 
     shutil.rmtree(TREE, ignore_errors=True)
-    mixed_tree.add_sources(TREE, commit)
+    mixed_tree.add_sources(TREE, commit, options.old_sdks)
     mixed_tree.add_programs(TREE, options.build.resolve())
+    if options.old_sdks:
+        mixed_tree.use_old_library(TREE, commit)
     if any("contract_in_cxx" in each.programs for each in chosen):
         mixed_tree.compile_contract_program(TREE)
     failed = run_all(chosen, expected, options.jobs, not options.no_retry)

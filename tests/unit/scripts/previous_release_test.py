@@ -5,7 +5,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "previous_release"))
-from differences import Expected, surprises  # noqa: E402
+from differences import Expected, applicable, surprises  # noqa: E402
 
 FAILED = "not ok 1 - it warns\n# got: the pass expires\n"
 LISTED = [Expected("it warns", reason="reworded", output="expires")]
@@ -24,6 +24,15 @@ class Differences(unittest.TestCase):
                 (FAILED, [unlisted + "stops after check 1"])]:
             with self.subTest(tap):
                 self.assertEqual([each.splitlines()[0] for each in surprises(tap, LISTED)], wanted)
+
+    def test_an_announcement_is_no_reason(self):
+        with self.assertRaisesRegex(ValueError, "'it warns' may differ only"):
+            applicable([Expected("it warns", reason="The upgrade page announces it.")], old_sdks=False)
+
+    def test_an_entry_can_apply_to_one_kind_of_run(self):
+        both, old, new = (Expected("it warns", "Reworded: x", old_sdks=each) for each in (None, True, False))
+        self.assertEqual(applicable([both, old, new], old_sdks=True), [both, old])
+        self.assertEqual(applicable([both, old, new], old_sdks=False), [both, new])
 
 
 unittest.main()
