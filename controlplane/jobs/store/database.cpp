@@ -175,16 +175,14 @@ Status write_snapshot(const std::string& from, const std::string& to) {
 
 std::int64_t Database::free_mb(const std::function<std::int64_t()>& disk_mb,
                                std::int64_t min_free_mb) {
-  constexpr std::int64_t kWalMb = 64;  // This is the journal_size_limit in sqlite.cpp.
   if (!sql_) return disk_mb();
   const auto measure = [&] {
     // The unused space in the file is of no help unless the disk has room for the WAL.
     const std::int64_t mb = disk_mb();
-    const bool wal_fits = mb > std::min(kWalMb, min_free_mb / 2);
+    const bool wal_fits = mb > std::min<std::int64_t>(64, min_free_mb / 2);
     return mb + (wal_fits ? sql_->reusable_bytes() >> 20 : 0);
   };
-  const std::int64_t mb = measure();
-  if (mb >= min_free_mb || mb + kWalMb < min_free_mb) return mb;
+  if (const std::int64_t mb = measure(); mb >= min_free_mb) return mb;
   // The WAL file keeps the size of its largest contents, which must not block new jobs.
   sql_->truncate_wal();
   return measure();
