@@ -84,6 +84,7 @@ LOST_STATUS = re.compile("|".join([
     rf'-z "{SUBSTITUTION}',
     rf"""{SUBSTITUTION}.*\)" ==? (''|"")""",
     rf'\bnot grep .*((?<!f) <\(|<<<"{SUBSTITUTION})',
+    r"\bnot ask(_of)? (?!.*2>&1 && grep)",
 ]))
 CPP = (".cpp", ".hpp")
 TEXT = (".cpp", ".hpp", ".py", ".sh", ".build", ".txt", ".yaml", ".yml", ".proto", ".md", ".service", ".json",
@@ -142,7 +143,7 @@ def check_statuses(text):
     for first, command in commands_of(lines):
         if LOST_STATUS.search(command) and not excused(lines, first, "status"):
             yield first + 1, ("status: this also passes if the command fails; "
-                              "use \"prints '' COMMAND\" or \"not mentions PATTERN COMMAND\"")
+                              "use \"prints '' COMMAND\", \"not mentions PATTERN COMMAND\" or \"refused\"")
 
 
 def check_scenario(text):
@@ -259,6 +260,7 @@ CASES = [
     ("tests/e2e/a.sh", '[ "$(drops | wc -l)" -eq 0 ]\n', "status"),
     ("tests/e2e/a.sh", 'check "none" test -z "$(drops)"\n', "status"),
     ("tests/e2e/a.sh", '[ "$(drops)" = "" ]\n', "status"),
+    ("tests/e2e/a.sh", 'check "gone" not ask agent show a\n', "status"),
     ("tests/e2e/a.sh", 'check "none" not grep x <(drops)\n', "status"),
     ("tests/e2e/a.sh", 'check "none" not grep x <<<"$(drops)"\n', "status"),
     ("tests/e2e/a.sh", 'check "none" prints "" drops\nis "zero" "$(count)" 0\nis "two" "$(drops | wc -l)" 2\n', None),

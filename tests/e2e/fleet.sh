@@ -17,7 +17,7 @@ wait_crossed
 stop tom
 is "messages from both other routers arrive" "$(report tom '"\(.received) \(.lost)"')" "200 0"
 is "the senders get no notices" "$(report ann '.notices | length') $(report bob '.notices | length')" "0 0"
-wait_for not ask route lookup "$(agent tom)"
+wait_for refused 'no route to' ask route lookup "$(agent tom)"
 wait_applied
 send_at h1 ann 10.77.1.1 r tom --count 5 --wait-notices 60
 is "an agent that has gone is unknown everywhere" "$(report ann '.notices["unknown destination"]')" 5

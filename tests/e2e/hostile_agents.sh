@@ -13,7 +13,8 @@ ask agent token "$router" --tenant 1 >"$work/router.token"
 start_in h1 evil "$sluice" listen --id "$router" --tenant 1 --token-file "$work/router.token" --router 10.77.1.1
 collect evil
 check "the router's id cannot be registered" logged evil "belongs to a router"
-check "an agent with the router's id cannot be added" not ask agent add "$router" 10.77.1.2:9999 --tenant 1
+check "an agent with the router's id cannot be added" \
+  refused "belongs to a router" ask agent add "$router" 10.77.1.2:9999 --tenant 1
 listen_as h1 evil 10.77.1.1 --capability router/r
 check "the router still answers" ping_as h2 pinger 10.77.2.1 router/r --count 2 --timeout 60
 stop evil

@@ -51,8 +51,9 @@ forwards() {
   [ "$(($(counted forwarded) - before))" = "$2" ]
 }
 unserved() {
-  has_agents 0 && not route two3 && not route carol && not ask agent resolve e2e/two &&
-    not ask agent show "$(agent two3)"
+  has_agents 0 && refused 'no route to' route two3 && refused 'no route to' route carol &&
+    refused 'has no agent' ask agent resolve e2e/two &&
+    refused 'has no agent' ask agent show "$(agent two3)"
 }
 served() { has_agents 10 && route two3 && route carol && ask agent resolve e2e/two; }
 away() { get '.tenants[] | "\(.tenant) \(.name) \(.configured) \(.agents) \(.tables[0].keys)"' store usage --tenant 2; }

@@ -63,7 +63,7 @@ who() { get '[.agents[]? | select(.tenant == 2)] | length' agent list --tenant 2
 no_agents() { [ "$(who)" = 0 ]; }
 check "the deleted agents are not listed" no_agents
 route() { ask route lookup "$(agent two3)"; }
-check "the deleted agents have no route" not route
+check "the deleted agents have no route" refused 'no route to' route
 options alice 10.77.1.1 2
 in_host h1 "$sluice" --json send "$(agent two3)" "${given[@]}" --count 5 --notify --lifetime 0.1 --wait-notices 60 \
   >"$work/sent.json" || true
@@ -83,7 +83,7 @@ wait_gone dave
 kill9 r-cp
 start_controlplane r
 check "after a kill the deleted agents are not listed" no_agents
-check "after a kill the deleted agents have no route" not route
+check "after a kill the deleted agents have no route" refused 'no route to' route
 is "after a kill tenant 1 still has all agents" "$(of_tenant 1 | cut -d' ' -f2)" $((agents + 2))
 check "compact the store" ask store compact
 found() { grep -qa "$(agent two3)" /run/r/state/store/* /run/r/state/base/* 2>/dev/null; }

@@ -63,7 +63,8 @@ both_ways() {
   start late bash -c '"$0" ask "$1" "$2" <<<late' "$work/peer" "$work/c.agent" "@$name/hang"
   wait_for logged "$name" 'begun late'
   kill -TERM "${pid_of[$name]}"
-  check "after SIGTERM it leaves its capabilities" before_expiry not ask agent resolve "$name/echo"
+  check "after SIGTERM it leaves its capabilities" \
+    before_expiry refused 'has no agent' ask agent resolve "$name/echo"
   stop "$name" USR2
   is "and ends with its last handler" "$exit_status" 0
   collect late

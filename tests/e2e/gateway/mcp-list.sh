@@ -84,7 +84,7 @@ check "and so is a corrected one" wait_for call ends
 check "sluice dev tells of the change" wait_for logged dev 'sluice-bridge: serving mcp/new'
 check "a server that has nothing is listed as empty" wait_for lists void '.state == "empty"'
 check "and sluice dev says so" wait_for logged dev 'mcp/void is empty'
-check "a removed one goes" wait_for not ask agent resolve mcp/few
+check "a removed one goes" wait_for refused 'has no agent' ask agent resolve mcp/few
 cp $list good
 echo '{"servers": ' >$list
 check "an invalid file is reported" wait_for grep_list 'keeps its earlier list: .*mcp.json:2:1'

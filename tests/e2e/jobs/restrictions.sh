@@ -65,7 +65,8 @@ check "an earlier pass does not make an operator" refused reserved operation fal
 check "nor can it be renewed" refused reserved ask pass renew "$work/false-operator.agent"
 check "no pass is created for a reserved service" refused reserved ask pass create sluice/jobs/daemon --tenant 1
 check "or for a reserved capability" refused reserved ask pass create a/b/c --tenant 1 --offer 'sluice/jobs/*'
-check "or with the mark of internal passes" not ask pass create a/b/c --tenant 1 --offer weight:jobs
+check "or with the mark of internal passes" \
+  refused 'does not accept a weight' ask pass create a/b/c --tenant 1 --offer weight:jobs
 check "no agent is added with one" refused 'reserved|seal' \
   ask agent add "$(agent static)" 169.254.1.30:7700 --tenant 1 --capability sluice/jobs/x
 tenant=2 issue neighbour neighbour --offer '**'

@@ -65,7 +65,7 @@ start_echo
 start_send h1 ann 10.77.1.1 lost "${endless[@]}" --rate 20
 expect "eight faults at once" agents_without_route configuration_invalid disk_nearly_full gateway_hangs \
   local_port_full messages_dropped next_hop_down port_down
-check "status --strict fails" not ask status --strict
+check "status --strict fails" refused 'disk_nearly_full' ask --json status --strict
 
 stop ann
 stop echo

@@ -31,7 +31,7 @@ start_shifted
 # lint: allow limit: long before the clock has caught up by 25 s
 check "its next program, with the right clock, answers at once" wait_for 8 answers timed
 set_clock 3600
-check "with a clock that is an hour ahead, it loses its lease" wait_for not knows timed
+check "with a clock that is an hour ahead, it loses its lease" wait_for refused 'has no agent' knows timed
 set_clock 0
 # lint: allow limit: the agent must not back off for longer
 check "it is back soon after the clock is right" wait_for 4 knows timed
@@ -67,5 +67,5 @@ is "they also have the same substitute for a member that has died" "$(report ask
 start_session h2 heir serve heir
 wait_for knows heir
 is "the next program gets the dead agent's port" "$(get .endpoint agent show "$(agent heir)")" "$port"
-check "that ends the dead agent's lease" not knows m0
+check "that ends the dead agent's lease" refused 'has no agent' knows m0
 finish

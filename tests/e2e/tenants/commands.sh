@@ -42,7 +42,7 @@ is "a stream is logged at its beginning and its end" \
 # ---- Secrets where a name belongs.
 old_key=00112233445566778899aabbccddeeff new_key=0123456789abcdef0123456789abcdef
 pass=$(ask pass create e2e/test/web --tenant 1 | grep -o 'sluice-pass1[.][^ ]*')
-check "a pass is no service" not ask pass create "$pass" --tenant 1
+check "a pass is no service" refused 'wrong number of parts' ask pass create "$pass" --tenant 1
 check "nor is a token" refused . ask pass create "$token" --tenant 1
 check "and the error does not repeat it" not grep -F "$token" "$work/said"
 check "a key is not revoked" refused "this is the tenant's key" ask revoke --tenant 1 "$old_key"

@@ -51,7 +51,7 @@ check "so do the replicas" wait_for by_key s "2 0"
 check "and the one with a token; only the thief is left" wait_for by_key t "1 1"
 for name in r s t; do set_keys $name $new; done
 check "the thief's lease ends with the key" wait_for logged t-cp 'event=leases_ended reason=key_removed agents=1 '
-check "in the whole cluster" wait_for not ask agent show "$(agent thief)"
+check "in the whole cluster" wait_for refused 'no router has an agent' ask agent show "$(agent thief)"
 check "the old token is refused" refused 'the token is not valid' in_host h3 "$sluice" listen "${given[@]}"
 check "so is the old pass" refused 'which tenant 1 does not have' \
   in_host h2 "$sluice" answer work --file "$work/stolen.agent"

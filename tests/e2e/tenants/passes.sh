@@ -118,7 +118,7 @@ start_controlplane r
 check "a revoked pass is not renewed after its expiry" refused 'revoked' ask pass renew "$work/gone.pass"
 check "an idle pass is remembered over a restart" says 'acme/prod/old ends .* last used' warning
 mount --bind "$work/old.agent" "$work/old.agent"
-check "a mounted file cannot be renewed" not ask pass renew "$work/old.agent"
+check "a mounted file cannot be renewed" refused 'old.agent.*busy' ask pass renew "$work/old.agent"
 check "so the warning stays" says 'acme/prod/old ends' warning
 umount "$work/old.agent"
 

@@ -33,7 +33,7 @@ calls() { in_host agents "$datagram_agent" call "$1" | tee "$work/caller" && gre
 check "another program calls it" wait_for calls 10.77.1.1
 for way in name expression record; do check "a message arrives by $way" wait_for logged server "got by $way"; done
 check "a message larger than the MTU is an error" grep -q 'MTU of 1500 bytes, so a payload can have 1408' "$work/caller"
-check "the caller has unregistered" not ask agent show e2e/test/plain/caller
+check "the caller has unregistered" refused 'no router has an agent' ask agent show e2e/test/plain/caller
 
 ip -n agents address del 10.77.1.2/24 dev wire1
 ip -n agents address add 10.77.1.3/24 dev wire1
