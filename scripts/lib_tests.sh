@@ -5,6 +5,9 @@
 # shellcheck source=scripts/lib.sh
 . "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
+# GTEST_ variables of the user's shell could silently leave out tests.
+unset "${!GTEST_@}"
+
 passed=0
 failed=0
 failures=()  # a line for each, because the end of a long output must say what went wrong
@@ -73,7 +76,7 @@ add_totals() {
   local file its_passed its_failed
   file=$(mktemp -p /tmp)
   "${@/#TOTALS/$file}" || true
-  if read -r its_passed its_failed <"$file"; then
+  if read -r its_passed its_failed <"$file" && [ $((its_passed + its_failed)) -gt 0 ]; then
     passed=$((passed + its_passed))
     failed=$((failed + its_failed))
     mapfile -t -s 1 -O "${#failures[@]}" failures <"$file"
@@ -104,7 +107,7 @@ run_tests() {
     "${test_wrapper[@]}" meson test -C "$dir" --no-rebuild --print-errorlogs --logbase "$log_name" \
     --wrapper "${root@Q}/scripts/timed" --num-processes "$parallel" "${each[@]/#/--suite=}" "${test_options[@]}" \
     "${tests[@]}" || status=$?
-  if ! totals=$(/usr/bin/python3 "$root/scripts/test_totals.py" "$dir" "$log_name-timed"); then
+  if ! totals=$(/usr/bin/python3 "$root/scripts/test_totals.py" "$dir" "$log_name-timed" "${tests[@]}"); then
     fail_case "$name $suite: meson test left no readable report (status $status)"
     return
   fi

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
 """Counts the passed and failed cases of one `meson test --logbase NAME` run.
 
-    test_totals.py BUILD NAME
-    test_totals.py --self-test    checks, with reports in meson's format, that no failure counts as passed
+    test_totals.py BUILD NAME [TEST...]    each TEST must have run, because meson ignores an unknown name
+    test_totals.py --self-test             checks, with reports in meson's format, that no failure counts as passed
 
 Cases come from gtest's and TAP's own reports; a program without such a report is one case. Everything
 that did not clearly pass counts as failed: a skipped or disabled case, a program that crashed after its last case, and
@@ -52,14 +52,16 @@ def tap_details(output, case):
     return " (" + " ".join(re.sub("(?m)^#", "", found[1]).split())[:600] + ")" if found else ""
 
 
-def count(directory, log_name):
+def count(directory, log_name, wanted=()):
     """(passed, failed, lines about failures) of the reports log_name.* in a directory."""
     programs = cases_by_program(directory / f"{log_name}.junit.xml")
     passed = failed = 0
     messages = []
+    missing = set(wanted)
     for line in (directory / f"{log_name}.json").read_text(encoding="utf-8").splitlines():
         run = json.loads(line)
         program = plain(run["name"])
+        missing.discard(program)
         if run["result"] == "SKIP" and (reason := re.search(r"^1\.\.0 # SKIP (.+)", run.get("stdout", ""), re.M)):
             messages.append(f"skip {program}: {reason[1]}")
             continue
@@ -75,7 +77,7 @@ def count(directory, log_name):
             failed += 1
             what = run["result"] if run["result"] != "OK" else "ran no case"
             messages.append(f"  {what}: {program} (status {run['returncode']})")
-    return passed, failed, messages
+    return passed, failed + len(missing), messages + [f"  did not run: {name}" for name in sorted(missing)]
 
 
 def gtest(program, cases):
@@ -127,6 +129,9 @@ def self_test():
         if count(directory, "x") != (0, 0, ["skip p: no TUN"]):
             print("test_totals.py --self-test: a scenario that cannot run is not listed with its reason")
             wrong += 1
+        if count(directory, "x", ["p", "renamed"])[1] != 1:
+            print("test_totals.py --self-test: a test that did not run is not counted as failed")
+            wrong += 1
     if tap_details("not ok 1 - a\n# got:    2\n# wanted: 3\nok 2 - b\n# c\n", "1 - a") != " (got: 2 wanted: 3)":
         print("test_totals.py --self-test: a failed check is not listed with what it got")
         wrong += 1
@@ -136,9 +141,9 @@ def self_test():
 def main():
     if sys.argv[1:] == ["--self-test"]:
         return 1 if self_test() else 0
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3:
         sys.exit(__doc__)
-    passed, failed, messages = count(pathlib.Path(sys.argv[1]) / "meson-logs", sys.argv[2])
+    passed, failed, messages = count(pathlib.Path(sys.argv[1]) / "meson-logs", sys.argv[2], sys.argv[3:])
     for message in messages:
         print(message)
     print(passed, failed)

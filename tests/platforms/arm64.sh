@@ -13,7 +13,6 @@ if [ "${1:-}" = --totals ]; then
 fi
 "$root/scripts/install-deps" cache arm64 arm64-test
 setup_arm64 build-arm64 -Doptimization=1 -Dwerror=true
-unset "${!GTEST_@}"
 test_options=(--timeout-multiplier 10)
 if [ "${1:-}" = --all ]; then
   build_and_run_tests build-arm64 unit
