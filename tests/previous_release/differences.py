@@ -34,8 +34,8 @@ def failures_in(tap: str) -> list[Failure]:
     failures = []
     for match in re.finditer(r"^not ok \d+ - (.*)\n((?:#.*\n)*)", tap, re.MULTILINE):
         failures.append(Failure(match[1], match[2]))
-    if not re.search(r"^1\.\.\d+", tap, re.MULTILINE):
-        parts = re.split(r"^(?:not )?ok \d+ .*\n", tap, flags=re.MULTILINE)
+    parts = re.split(r"^(?:not )?ok \d+ .*\n", tap, flags=re.MULTILINE)
+    if len(parts) == 1 or not re.search(rf"^1\.\.{len(parts) - 1}$", tap, re.MULTILINE):
         failures.append(Failure(f"stops after check {len(parts) - 1}", parts[-1]))
     return failures
 

@@ -14,6 +14,12 @@ FROM_RELEASE = ("tests/", "README.md", "config/manual/", "config/deploy/examples
 # What runs on the hosts of agents, which users upgrade later than their routers.
 SDKS = ("include/", "dataplane/bridges/")
 LIBRARY = "include/sdk/core/libsluice-agent.so.0"
+# The source and the program for each name in the release's table of scenarios.
+CXX_AGENTS = {
+    "contract_in_cxx": ("tests/e2e/contract/ways/in_cxx.cpp", "tests/e2e/contract-in-cxx"),
+    "echo_agent": ("include/sdk/examples/echo.cpp", "tests/unit/include/sdk/echo-agent"),
+    "replica_agent": ("tests/unit/include/sdk/replica.cpp", "tests/unit/include/sdk/replica-agent"),
+}
 # Files that meson creates when it configures a build, so that no test lists them.
 CONFIGURED = ("controlplane/cli/console-pages", "meson-info/intro-buildoptions.json", "dataplane/bridges/sluice-*",
               "include/sdk/core/libsluice-agent.so")
@@ -65,9 +71,10 @@ def use_old_library(tree: Path, commit: str) -> None:
         copy(path, tree / path.relative_to(release))
 
 
-def compile_contract_program(tree: Path) -> None:
-    """Compiles the old C++ program with the tree's headers. The scenario compiles the C program itself."""
-    program, library = tree / "build/tests/e2e/contract-in-cxx", tree / "build" / LIBRARY
+def compile_agent(tree: Path, name: str) -> None:
+    """Compiles an old C++ program with the tree's headers and library. The scenario compiles the C program itself."""
+    source, target = CXX_AGENTS[name]
+    program, library = tree / "build" / target, tree / "build" / LIBRARY
     program.parent.mkdir(parents=True, exist_ok=True)
-    output_of("clang++-19", "-std=c++23", "-pthread", "-I", tree / "include",
-              tree / "tests/e2e/contract/ways/in_cxx.cpp", library, f"-Wl,-rpath,{library.parent}", "-o", program)
+    output_of("clang++-19", "-std=c++23", "-pthread", "-I", tree / "include", tree / source, library,
+              f"-Wl,-rpath,{library.parent}", "-o", program)

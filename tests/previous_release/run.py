@@ -34,7 +34,8 @@ class Scenario:
 
     @property
     def uses_sdks(self) -> bool:
-        return any(name in self.programs for name in ("agent_shared", "if_plain_library"))
+        return self.name.startswith("sdk/") or any(
+            name in self.programs for name in ("agent_shared", "if_plain_library", *mixed_tree.CXX_AGENTS))
 
     def run(self, limit_s: int) -> str:
         """Returns the output. The scenario's PID namespace ends all its processes when it is killed."""
@@ -104,8 +105,11 @@ def main() -> int:
     mixed_tree.add_programs(TREE, options.build.resolve())
     if options.old_sdks:
         mixed_tree.use_old_library(TREE, commit)
-    if any("contract_in_cxx" in each.programs for each in chosen):
-        mixed_tree.compile_contract_program(TREE)
+    for name in mixed_tree.CXX_AGENTS:
+        if any(name in each.programs for each in chosen):
+            mixed_tree.compile_agent(TREE, name)
+    for name in ("SLUICE_GATEWAY", "SLUICE_JOBS_DAEMON", "SLUICE_AGENT_LIBRARY"):
+        os.environ.pop(name, None)  # These would replace the programs under test.
     failed = run_all(chosen, expected, options.jobs, not options.no_retry)
     print(f"{len(chosen) - failed} passed, {failed} failed")
     return 1 if failed or not chosen else 0

@@ -21,6 +21,8 @@ class Differences(unittest.TestCase):
                 (FAILED + FAILED + "1..2\n", [unlisted + "it warns"]),
                 (FAILED + "not ok 2 - it works\n1..2\n", [unlisted + "it works"]),
                 (FAILED + "Bail out! at x.sh:3\n", [unlisted + "stops after check 1"]),
+                ("1..0 # SKIP no TUN\n", [unlisted + "stops after check 0", stale]),
+                (FAILED + "1..7\n", [unlisted + "stops after check 1"]),
                 (FAILED, [unlisted + "stops after check 1"])]:
             with self.subTest(tap):
                 self.assertEqual([each.splitlines()[0] for each in surprises(tap, LISTED)], wanted)
