@@ -4,7 +4,8 @@
     lint_gcc.py BUILD JOBS FILE...
 
 This finds code that only clang accepts, and local names that clash in a group. It generates no code, which would take
-several times as long. A header is checked through one group that includes it. Exits with 1 if gcc reports an error.
+several times as long. A header is checked through its own source, or else through one group that includes it.
+Exits with 1 if gcc warns or fails.
 """
 
 import concurrent.futures
@@ -32,7 +33,7 @@ def units_of(build: pathlib.Path) -> list[Unit]:
         members = source_tree.INCLUDE.findall(path.read_text(encoding="utf-8")) if "-unity" in path.name else [path]
         names = [os.path.relpath(member, source_tree.ROOT) for member in members]
         words = shlex.split(entry["command"])
-        units.append(Unit([*words[:words.index("-MD")], "-fdiagnostics-color=never", "-fsyntax-only", entry["file"]],
+        units.append(Unit([*words[:words.index("-MD")], "-Werror", "-fsyntax-only", entry["file"]],
                           [name for name in names if name in source_tree.files()]))
     return units
 
@@ -40,10 +41,13 @@ def units_of(build: pathlib.Path) -> list[Unit]:
 def covering(units: list[Unit], changed: set[str]) -> list[Unit]:
     """Returns the units with a changed source, and small further ones for the remaining headers."""
     chosen = []
+    changed = changed | {name.removesuffix(".hpp") + ".cpp" for name in changed} & set(source_tree.files())
     for unit in sorted(units, key=lambda each: (changed.isdisjoint(each.sources), len(each.sources))):
         if covered := changed & source_tree.with_includes(unit.sources):
             chosen.append(unit)
             changed = changed - covered
+    if changed:
+        print("no source of the release build includes:", *sorted(changed))
     return sorted(chosen, key=lambda each: -len(each.sources))
 
 
