@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <span>
 
+#include "sdk/core/engine/caller/held_records.hpp"
+
 namespace sluice::agentlib {
 
 std::uint32_t Call::left_ms(std::uint64_t now_ns) const noexcept {
@@ -44,6 +46,7 @@ void Call::complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) 
     frame.flags = frame_flag::kRecords;
     const std::uint64_t distance = transfer - to.sender().oldest_transfer();
     frame.message_type.set(record_type::of(distance, options.batch_size > 1));
+    cancel_gaps_before(to, transfer);
   }
   if (sending.transfer != 0) return;
   sending.transfer = transfer;

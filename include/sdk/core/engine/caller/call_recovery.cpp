@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "sdk/core/engine/caller/held_records.hpp"
+
 namespace sluice::agentlib {
 
 // ---- Refusals.
@@ -186,6 +188,7 @@ void CallRecovery::take_restart(Peer& peer, std::uint32_t first_new, const char*
   const std::uint64_t proof_due_ns =
       now_ns + std::max(kNsPerSecond, peer.sender().path().timeout_ns());
   const Sender::Arrived old = peer.sender().restart(first_new, proof_due_ns);
+  note_gaps_after_restart(peer);
   for (const auto& message : peer.sender().messages())
     if (message->awaits_proof()) calls_.update(*call_of(*message), now_ns);
   for (const auto& message : old) {

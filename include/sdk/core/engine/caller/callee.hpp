@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "sdk/core/engine/common/by_transfer.hpp"
 #include "sdk/core/engine/common/chunks.hpp"
@@ -29,6 +30,8 @@ struct Callee final : PeerExtension {
 
   // The open calls to the agent, by transfer number, from their first fragment on.
   ByTransfer<Call> calls;
+  // The transfers that have ended without the agent's knowledge; see held_records.hpp.
+  std::vector<std::uint64_t> gaps;
   ReceiverQueue queue;
   ReadAhead read_ahead;  // for its streamed replies
   // The offer number of the latest invitation that a call has followed, and that call's id. They

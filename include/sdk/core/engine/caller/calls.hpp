@@ -164,8 +164,11 @@ class Calls {
   // Ends a call to all replicas at its time limit. It fails if any known replica's reply is
   // incomplete, and otherwise succeeds without a message.
   void end_collection(Call& call, std::uint64_t now_ns);
-  // Sends a cancellation to the call's receiver, if any fragment has gone there.
+  // Sends a cancellation to the call's receiver, if any fragment has gone there. Otherwise,
+  // calls skip_transfer().
   void send_cancel(const Call& call);
+  // Keeps ordered messages from waiting for a transfer that needs no cancellation otherwise.
+  void skip_transfer(const Call& call);
   // Releases what the state holds, such as outgoing messages, partial replies, offers and tickets,
   // and cancels child calls. Leaves the call in Starting, without telling its receiver.
   void detach(Call& call);

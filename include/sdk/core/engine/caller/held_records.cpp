@@ -32,11 +32,26 @@ std::uint64_t first_awaited_transfer(const Peer& peer) noexcept {
   return first;
 }
 
-bool delays_records(const Call& call) {
-  const auto* sending = call.as<Sending>();
-  return sending != nullptr && sending->transfer != 0 &&
-         std::ranges::any_of(calls_from(*sending->peer, sending->transfer + 1),
+bool delays_records(const Peer& peer, std::uint64_t transfer) {
+  return std::ranges::any_of(calls_from(peer, transfer + 1),
                              [](const auto& item) { return item.second->options.is_ordered; });
+}
+
+void note_gap(Peer& peer, std::uint64_t transfer) {
+  auto& gaps = callee_of(peer).gaps;
+  gaps.push_back(transfer);
+  std::erase_if(gaps, [&](std::uint64_t gap) { return gap <= peer.sender().oldest_transfer(); });
+}
+
+void note_gaps_after_restart(Peer& peer) {
+  callee_of(peer).gaps = peer.sender().ended_transfers();
+}
+
+void cancel_gaps_before(Peer& peer, std::uint64_t transfer) {
+  auto& gaps = callee_of(peer).gaps;
+  for (const std::uint64_t gap : gaps)
+    if (gap > peer.sender().oldest_transfer() && gap < transfer) peer.queue_cancel(gap);
+  std::erase_if(gaps, [transfer](std::uint64_t gap) { return gap < transfer; });
 }
 
 void confirm_released_records(Calls& calls, const Peer& peer, std::uint64_t first) {

@@ -17,8 +17,16 @@ inline bool is_held_record(const Call& call) noexcept {
 // Returns the oldest transfer of this agent for which the peer may still be waiting.
 std::uint64_t first_awaited_transfer(const Peer& peer) noexcept;
 
-// Returns whether the receiver may hold back an ordered message until this call's message arrives.
-bool delays_records(const Call& call);
+// Returns whether the peer may hold back an ordered message until this transfer ends.
+bool delays_records(const Peer& peer, std::uint64_t transfer);
+
+// A gap is a transfer that has ended without the peer's knowledge. While an older transfer is open,
+// the peer would make new ordered messages wait for the gap, too. Other messages are not affected.
+void note_gap(Peer& peer, std::uint64_t transfer);
+// After a restart of either agent, every transfer that has ended is a gap.
+void note_gaps_after_restart(Peer& peer);
+// Call this when an ordered message is sent. Queues cancellations for the gaps before it.
+void cancel_gaps_before(Peer& peer, std::uint64_t transfer);
 
 // Completes the calls of the held messages that the peer has certainly released. It skips the
 // transfers before `first`.

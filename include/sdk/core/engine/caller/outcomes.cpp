@@ -18,9 +18,9 @@ void Calls::fail(Call& call, Failure failure, std::uint64_t now_ns) {
   // The receiver has the message, and releases it without this agent's help.
   if (is_held_record(call)) return succeed(SLUICE_EVENT_DELIVERED, call, nullptr);
   // Later ordered messages would wait for this one, even at a restarted receiver.
-  if (call.options.is_ordered || delays_records(call) ||
-      (failure.reason != SLUICE_REFUSED && failure.reason != SLUICE_RESTARTED))
-    send_cancel(call);
+  const bool needs_cancel = call.options.is_ordered || (failure.reason != SLUICE_REFUSED &&
+                                                        failure.reason != SLUICE_RESTARTED);
+  needs_cancel ? send_cancel(call) : skip_transfer(call);
   if (call.attempts.may_have_run && failure.delivered == SLUICE_NOT_DELIVERED) {
     failure.delivered = SLUICE_MAYBE_DELIVERED;
   }
@@ -48,8 +48,8 @@ void Calls::retry_or_fail(Call& call, Failure failure, std::uint64_t now_ns) {
   }
   call.attempts.may_have_run =
       call.attempts.may_have_run || failure.delivered != SLUICE_NOT_DELIVERED;
-  if (failure.reason != SLUICE_RESTARTED || delays_records(call))
-    send_cancel(call);  // it may have received pieces
+  // Unless the receiver has restarted, it may have some fragments.
+  failure.reason != SLUICE_RESTARTED ? send_cancel(call) : skip_transfer(call);
   restart(call, now_ns);
 }
 
@@ -99,8 +99,19 @@ void Calls::end_collection(Call& call, std::uint64_t now_ns) {
 
 void Calls::send_cancel(const Call& call) {
   const Receiver* receiver = call.receiver();
-  if (receiver != nullptr && receiver->transfer != 0)
-    transport_.send_cancel(*receiver->peer, receiver->transfer);
+  if (receiver == nullptr || receiver->transfer == 0) return skip_transfer(call);
+  transport_.send_cancel(*receiver->peer, receiver->transfer);
+}
+
+void Calls::skip_transfer(const Call& call) {
+  const auto* sending = call.as<Sending>();
+  if (sending == nullptr || sending->message == nullptr) return;
+  // A message can have its number long before its first fragment is sent.
+  const std::uint64_t transfer = sending->message->transfer;
+  if (transfer == 0) return;
+  Peer& peer = *sending->peer;
+  delays_records(peer, transfer) ? transport_.send_cancel(peer, transfer)
+                                 : note_gap(peer, transfer);
 }
 
 void Calls::detach(Call& call) {

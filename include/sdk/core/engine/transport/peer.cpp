@@ -1,6 +1,7 @@
 #include "sdk/core/engine/transport/peer.hpp"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 namespace sluice::agentlib {
@@ -36,6 +37,13 @@ void Peer::request_timeout(std::uint64_t silence_ns) noexcept {
   const auto seconds = static_cast<std::uint32_t>((silence_ns + limits::kSilenceNs) / kNsPerSecond);
   pending_.timeout = true;
   requested_timeout_s_ = std::max(requested_timeout_s_, seconds);
+}
+
+void Peer::queue_cancel(std::uint64_t transfer) {
+  auto message = std::make_unique<Outgoing>();
+  message->kind = FrameKind::kCancel;
+  message->transfer = transfer;
+  sender_.add(std::move(message));
 }
 
 bool Peer::is_unresponsive() const noexcept {

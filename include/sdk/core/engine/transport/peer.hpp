@@ -99,6 +99,8 @@ class Peer {
   bool knows_features() const noexcept { return knows_features_; }
   // `feature` is an agent_feature.
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
+  // Adds a cancellation to the sender. The caller ensures that the peer gets a turn to send.
+  void queue_cancel(std::uint64_t transfer);
   // Reads the peer's limits from a frame. Only acknowledgement frames state all of them.
   void take_limits(const Frame& frame, std::uint64_t now_ns) noexcept {
     Path& path = sender_.path();

@@ -33,10 +33,7 @@ void PeerTransport::probe(const Id& agent, std::uint64_t now_ns) {
 }
 
 void PeerTransport::send_cancel(Peer& peer, std::uint64_t transfer) {
-  auto message = std::make_unique<Outgoing>();
-  message->kind = FrameKind::kCancel;
-  message->transfer = transfer;
-  peer.sender().add(std::move(message));
+  peer.queue_cancel(transfer);
   peers_.schedule(peer);
 }
 

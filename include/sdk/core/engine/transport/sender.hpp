@@ -226,6 +226,7 @@ class Sender {
   const std::vector<std::unique_ptr<Outgoing>>& messages() const noexcept { return messages_; }
   std::uint64_t next_transfer() const noexcept { return numbers_.next(); }
   std::uint64_t oldest_transfer() const noexcept { return numbers_.oldest(); }
+  std::vector<std::uint64_t> ended_transfers() const { return numbers_.ended(); }
   std::uint32_t next_packet() const noexcept { return next_packet_; }
 
  private:

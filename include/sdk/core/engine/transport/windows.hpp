@@ -121,6 +121,13 @@ class TransferNumbers {
   }
   std::uint64_t next() const noexcept { return next_; }
   std::uint64_t oldest() const noexcept { return oldest_; }
+  // Returns the transfers after oldest() that have ended.
+  std::vector<std::uint64_t> ended() const {
+    std::vector<std::uint64_t> transfers;
+    for (std::size_t i = 0; i < ended_.size(); ++i)
+      if (ended_[i] != 0) transfers.push_back(oldest_ + i);
+    return transfers;
+  }
 
  private:
   std::uint64_t next_;

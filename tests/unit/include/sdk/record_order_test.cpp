@@ -1,0 +1,111 @@
+// The order of records when transfers end without the subscriber's knowledge, or its name moves.
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+#include <utility>
+
+#include "tests/unit/include/sdk/world.hpp"
+
+namespace sluice::agentlib::record_order_test {
+namespace {
+
+constexpr std::size_t kLong = 200;
+
+bool is_long(const std::string& datagram) {
+  return datagram.size() > kLong;
+}
+
+// Records begin with a digit, and other messages with a letter.
+class RecordOrder : public testing::Test {
+ protected:
+  void SetUp() override {
+    publish('0');
+    run(10);
+  }
+  std::uint64_t submit(std::size_t from, const std::string& text, CallOptions options) {
+    options.to = {.id = world_.id(subscriber_)};
+    options.payload = Payload::copy(std::as_bytes(std::span(text)));
+    const std::uint64_t call = world_[from].submit(std::move(options), world_.now_ns);
+    world_.flush(from);
+    return call;
+  }
+  std::uint64_t publish(char digit) {
+    return submit(publisher_, std::string(1, digit), {.events = &events_, .is_ordered = true});
+  }
+  std::uint64_t send(std::size_t bytes, std::uint32_t flags = 0) {
+    return submit(publisher_, std::string(bytes, 'x'), {.flags = flags});
+  }
+  void cancel(std::uint64_t call) {
+    world_[publisher_].cancel(call, world_.now_ns);
+    world_.flush(publisher_);
+  }
+  void run(std::uint64_t ms) {
+    const std::uint64_t end_ns = world_.now_ns + (ms * kNsPerMs);
+    while (const auto event = world_.next(subscriber_, end_ns - world_.now_ns)) {
+      if (!event->message) continue;
+      const char first = *static_cast<const char*>(event->message->data);
+      if (first != 'x') handled_ += first;
+    }
+    for (; !events_.empty(); events_.pop())
+      outcomes_[events_.front().id] = events_.front().failure.reason;
+  }
+  void start_successor() {
+    world_.start(subscriber_);
+    world_[subscriber_].probe(world_.id(publisher_), world_.now_ns);
+    world_.flush(subscriber_);
+    run(10);
+  }
+  // Like a gateway client that moves, publishes record 9 through a stand-in once the call has
+  // ended.
+  void move_publisher_after(std::uint64_t call) {
+    for (int i = 0; i < 2000 && !outcomes_.contains(call); ++i)
+      run(10);
+    EXPECT_EQ(outcomes_.at(call), SLUICE_OK);
+    submit(world_.add(), "9", {.events = &events_, .is_ordered = true});
+    run(16'000);
+  }
+
+  Fifo<Event> events_;
+  World world_{1};
+  std::size_t publisher_ = world_.add();
+  std::size_t subscriber_ = world_.add();
+  std::map<std::uint64_t, sluice_reason> outcomes_;
+  std::string handled_;
+};
+
+TEST_F(RecordOrder, ASuccessorDoesNotWaitForAMessageThatItsPredecessorHasReceived) {
+  world_.loses = is_long;
+  send(kLong);
+  send(1);
+  run(100);
+  start_successor();
+  move_publisher_after(publish('1'));
+  EXPECT_EQ(handled_, "019");
+}
+
+TEST_F(RecordOrder, ARecordDoesNotWaitForAMessageThatWasCancelledBeforeItsTurn) {
+  for (const bool is_published_first : {false, true}) {
+    handled_.clear();
+    // The second message waits, because the subscriber has no room for both.
+    world_[subscriber_].options().max_memory = 400'000;
+    send(1);
+    run(10);
+    world_.loses = [](const std::string& datagram) {
+      return is_long(datagram) && load<Frame>(datagram.data() + sizeof(Envelope)).offset.get() == 0;
+    };
+    send(20'000);
+    const std::uint64_t waiting = send(390'000);
+    run(10);
+    if (!is_published_first) cancel(waiting);
+    const std::uint64_t record = publish('1');
+    run(10);
+    if (is_published_first) cancel(waiting);
+    world_.loses = nullptr;
+    move_publisher_after(record);
+    EXPECT_EQ(handled_, "19") << is_published_first;
+  }
+}
+
+}  // namespace
+}  // namespace sluice::agentlib::record_order_test
