@@ -107,5 +107,21 @@ TEST_F(RecordOrder, ARecordDoesNotWaitForAMessageThatWasCancelledBeforeItsTurn) 
   }
 }
 
+TEST_F(RecordOrder, ARejectedRequestDoesNotLetRecordsPassThoseThatAwaitASuccessor) {
+  world_[subscriber_].hand_over(world_.now_ns);
+  world_.flush(subscriber_);
+  run(100);
+  publish('1');
+  run(100);
+  // The successor is about to move, too, and the rejection is its first frame.
+  world_.start(subscriber_);
+  world_[subscriber_].defer_requests();
+  send(1, SLUICE_ANSWER_WANTED);
+  run(1);
+  publish('2');
+  run(2000);
+  EXPECT_EQ(handled_, "012");
+}
+
 }  // namespace
 }  // namespace sluice::agentlib::record_order_test

@@ -40,9 +40,10 @@ struct Callee final : PeerExtension {
   std::uint64_t followed_call = 0;
   // The agent's EngineOptions::replica_tag, which shows that two agents belong to one program.
   std::uint32_t replica_tag = 0;
-  bool accepts_tools = false;    // Its latest accept frame announced routed tool calls.
-  bool is_moving = false;        // Calls wait for the successor that it has announced.
-  bool has_first_calls = false;  // Calls wait for the first contact with it.
+  bool accepts_tools = false;      // Its latest accept frame announced routed tool calls.
+  bool is_moving = false;          // Calls wait for the successor that it has announced.
+  bool has_first_calls = false;    // Calls wait for the first contact with it.
+  bool has_first_records = false;  // Ordered calls wait for it, and later ones must not pass them.
 };
 
 // Returns the peer's Callee, and creates it on first use.

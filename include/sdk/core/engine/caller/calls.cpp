@@ -116,10 +116,13 @@ void Calls::begin(Call& call, std::uint64_t now_ns) {
     // A certain member may be ending, and only after an offer is it certain that it has not begun.
     const bool asks_first =
         given.handler || (call.upload && !peer->supports(agent_feature::kParts));
-    if (!asks_first && !callee_of(*peer).is_moving && transport_.is_established(*peer, now_ns))
+    Callee& callee = callee_of(*peer);
+    const bool must_wait = callee.is_moving || (given.is_ordered && callee.has_first_records);
+    if (!asks_first && !must_wait && transport_.is_established(*peer, now_ns))
       return send_to(call, *peer, now_ns);
     call.state.emplace<Connecting>().first_contact = asks_first ? 0 : call.attempts.order;
-    callee_of(*peer).has_first_calls |= !asks_first;
+    callee.has_first_calls |= !asks_first;
+    callee.has_first_records |= given.is_ordered;
   } else {
     return fail(call,
                 {.reason = SLUICE_SYSTEM,
