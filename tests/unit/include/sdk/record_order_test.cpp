@@ -123,5 +123,23 @@ TEST_F(RecordOrder, ARejectedRequestDoesNotLetRecordsPassThoseThatAwaitASuccesso
   EXPECT_EQ(handled_, "012");
 }
 
+TEST_F(RecordOrder, ASuccessorDoesNotGetARecordThatItsPredecessorHasSkipped) {
+  // A router's outage also extends this limit.
+  world_[publisher_].options().accept_timeout_ns = 40 * kNsPerSecond;
+  world_.deny(publisher_);
+  const std::uint64_t skipped = publish('1');
+  run(1);
+  world_.deny(publisher_, false);
+  publish('2');
+  world_.deny(publisher_);
+  run(16'000);
+  ASSERT_EQ(handled_, "02");
+  world_.deny(publisher_, false);
+  start_successor();
+  run(3000);
+  EXPECT_EQ(handled_, "02");
+  EXPECT_EQ(outcomes_.at(skipped), SLUICE_RESTARTED);
+}
+
 }  // namespace
 }  // namespace sluice::agentlib::record_order_test

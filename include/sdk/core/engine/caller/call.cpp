@@ -47,6 +47,7 @@ void Call::complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) 
     const std::uint64_t distance = transfer - to.sender().oldest_transfer();
     frame.message_type.set(record_type::of(distance, options.batch_size > 1));
     cancel_gaps_before(to, transfer);
+    callee_of(to).last_record = std::max(callee_of(to).last_record, transfer);
   }
   if (sending.transfer != 0) return;
   sending.transfer = transfer;

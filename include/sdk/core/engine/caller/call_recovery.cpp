@@ -208,7 +208,7 @@ void CallRecovery::take_restart(Peer& peer, std::uint32_t first_new, const char*
   }
   std::vector<Call*> waiting;
   for (const auto& [transfer, call] : callee_of(peer).calls)
-    if (call->is<AwaitingReply>()) waiting.push_back(call);
+    if (call->is<AwaitingReply>() || may_be_skipped(*call, now_ns)) waiting.push_back(call);
   for (Call* call : waiting)
     calls_.retry_or_fail(*call, restart_failure(why, was_delivered(*call)), now_ns);
 }

@@ -32,6 +32,7 @@ struct Callee final : PeerExtension {
   ByTransfer<Call> calls;
   // The transfers that have ended without the agent's knowledge; see held_records.hpp.
   std::vector<std::uint64_t> gaps;
+  std::uint64_t last_record = 0;  // the highest transfer that was sent as an ordered message
   ReceiverQueue queue;
   ReadAhead read_ahead;  // for its streamed replies
   // The offer number of the latest invitation that a call has followed, and that call's id. They

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <ranges>
+#include <utility>
 
 namespace sluice::agentlib {
 namespace {
@@ -35,6 +36,12 @@ std::uint64_t first_awaited_transfer(const Peer& peer) noexcept {
 bool delays_records(const Peer& peer, std::uint64_t transfer) {
   return std::ranges::any_of(calls_from(peer, transfer + 1),
                              [](const auto& item) { return item.second->options.is_ordered; });
+}
+
+bool may_be_skipped(const Call& call, std::uint64_t now_ns) noexcept {
+  const Receiver& receiver = *call.receiver();
+  return call.options.is_ordered && now_ns >= call.attempts.started_ns + limits::kOutageNs &&
+         receiver.transfer < callee_of(std::as_const(*receiver.peer)).last_record;
 }
 
 void note_gap(Peer& peer, std::uint64_t transfer) {

@@ -20,6 +20,10 @@ std::uint64_t first_awaited_transfer(const Peer& peer) noexcept;
 // Returns whether the peer may hold back an ordered message until this transfer ends.
 bool delays_records(const Peer& peer, std::uint64_t transfer);
 
+// Returns whether the receiver may have stopped waiting for this call's ordered message, and
+// released later ones. Its next process would not know that it must reject the message.
+bool may_be_skipped(const Call& call, std::uint64_t now_ns) noexcept;
+
 // A gap is a transfer that has ended without the peer's knowledge. While an older transfer is open,
 // the peer would make new ordered messages wait for the gap, too. Other messages are not affected.
 void note_gap(Peer& peer, std::uint64_t transfer);
