@@ -141,5 +141,26 @@ TEST_F(RecordOrder, ASuccessorDoesNotGetARecordThatItsPredecessorHasSkipped) {
   EXPECT_EQ(outcomes_.at(skipped), SLUICE_RESTARTED);
 }
 
+TEST_F(RecordOrder, ARecordInDoubtKeepsItsPlaceWhenTheNameMovesTwice) {
+  world_.start(subscriber_);
+  world_[subscriber_].hand_over(world_.now_ns);
+  // The second refusal proves that the first process has not received record 2.
+  std::string proof;
+  world_.loses = [&proof, refusals = 0](const std::string& datagram) mutable {
+    const auto frame = load<Frame>(datagram.data() + sizeof(Envelope));
+    if (frame.kind() != FrameKind::kRefuse || ++refusals != 2) return false;
+    proof = datagram;
+    return true;
+  };
+  publish('1');
+  publish('2');
+  run(5);
+  world_.start(subscriber_);
+  world_[publisher_].input(std::as_bytes(std::span(proof)), world_.now_ns);
+  world_.flush(publisher_);
+  run(2000);
+  EXPECT_EQ(handled_, "012");
+}
+
 }  // namespace
 }  // namespace sluice::agentlib::record_order_test

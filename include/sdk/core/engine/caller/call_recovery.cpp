@@ -71,8 +71,9 @@ void CallRecovery::hold_for_successor(Peer& peer, const Call& refused, std::uint
     Call* call = call_of(*message);
     if (call == nullptr) continue;
     const bool follows = refused.options.is_ordered && call->options.is_ordered &&
-                         (message->transfer == 0 || message->transfer > first) &&
-                         !message->awaits_proof();
+                         (message->transfer == 0 || message->transfer > first);
+    // A message in doubt must keep its number, so the others keep theirs until the next refusal.
+    if (follows && call != &refused && message->awaits_proof()) return;
     if (follows || call == &refused) calls.push_back(call);
   }
   for (Call* call : calls) {
