@@ -5,6 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "sdk/core/engine/caller/held_records.hpp"
+
 namespace sluice::agentlib {
 
 // ---- Refusals.
@@ -69,8 +71,9 @@ void CallRecovery::hold_for_successor(Peer& peer, const Call& refused, std::uint
     Call* call = call_of(*message);
     if (call == nullptr) continue;
     const bool follows = refused.options.is_ordered && call->options.is_ordered &&
-                         (message->transfer == 0 || message->transfer > first) &&
-                         !message->awaits_proof();
+                         (message->transfer == 0 || message->transfer > first);
+    // A message in doubt must keep its number, so the others keep theirs until the next refusal.
+    if (follows && call != &refused && message->awaits_proof()) return;
     if (follows || call == &refused) calls.push_back(call);
   }
   for (Call* call : calls) {
@@ -186,6 +189,7 @@ void CallRecovery::take_restart(Peer& peer, std::uint32_t first_new, const char*
   const std::uint64_t proof_due_ns =
       now_ns + std::max(kNsPerSecond, peer.sender().path().timeout_ns());
   const Sender::Arrived old = peer.sender().restart(first_new, proof_due_ns);
+  note_gaps_after_restart(peer);
   for (const auto& message : peer.sender().messages())
     if (message->awaits_proof()) calls_.update(*call_of(*message), now_ns);
   for (const auto& message : old) {
@@ -205,7 +209,7 @@ void CallRecovery::take_restart(Peer& peer, std::uint32_t first_new, const char*
   }
   std::vector<Call*> waiting;
   for (const auto& [transfer, call] : callee_of(peer).calls)
-    if (call->is<AwaitingReply>()) waiting.push_back(call);
+    if (call->is<AwaitingReply>() || may_be_skipped(*call, now_ns)) waiting.push_back(call);
   for (Call* call : waiting)
     calls_.retry_or_fail(*call, restart_failure(why, was_delivered(*call)), now_ns);
 }

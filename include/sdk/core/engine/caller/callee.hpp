@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "sdk/core/engine/common/by_transfer.hpp"
 #include "sdk/core/engine/common/chunks.hpp"
@@ -29,6 +30,9 @@ struct Callee final : PeerExtension {
 
   // The open calls to the agent, by transfer number, from their first fragment on.
   ByTransfer<Call> calls;
+  // The transfers that have ended without the agent's knowledge; see held_records.hpp.
+  std::vector<std::uint64_t> gaps;
+  std::uint64_t last_record = 0;  // the highest transfer that was sent as an ordered message
   ReceiverQueue queue;
   ReadAhead read_ahead;  // for its streamed replies
   // The offer number of the latest invitation that a call has followed, and that call's id. They
@@ -37,9 +41,10 @@ struct Callee final : PeerExtension {
   std::uint64_t followed_call = 0;
   // The agent's EngineOptions::replica_tag, which shows that two agents belong to one program.
   std::uint32_t replica_tag = 0;
-  bool accepts_tools = false;    // Its latest accept frame announced routed tool calls.
-  bool is_moving = false;        // Calls wait for the successor that it has announced.
-  bool has_first_calls = false;  // Calls wait for the first contact with it.
+  bool accepts_tools = false;      // Its latest accept frame announced routed tool calls.
+  bool is_moving = false;          // Calls wait for the successor that it has announced.
+  bool has_first_calls = false;    // Calls wait for the first contact with it.
+  bool has_first_records = false;  // Ordered calls wait for it, and later ones must not pass them.
 };
 
 // Returns the peer's Callee, and creates it on first use.
