@@ -21,7 +21,7 @@ local reasons = {[0] = "none", "unknown destination", "unreachable", "expired", 
 local kinds = {"piece", "acknowledgement", "offer", "accept", "refuse", "cancel", "at work", "probe"}
 local refusals = {[0] = "none", "busy", "too large", "expired", "restarted", "abandoned", "clock", "no key",
   "damaged", "superseded", "denied"}
-local option_kinds = {"seal", "hello", "welcome", "trace", "trace state", "job"}
+local option_kinds = {"seal", "hello", "welcome", "trace", "trace state", "job", "stand-in"}
 local seal_modes = {[0] = "off", "offered", "required"}
 local statuses = {[0] = "OK", "BAD_REQUEST", "UNKNOWN_TENANT", "BAD_TOKEN", "BAD_TIME", "CONFLICT", "LIMIT",
   "NOT_FOUND", "NOT_READY", "UNAVAILABLE"}

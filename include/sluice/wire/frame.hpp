@@ -47,6 +47,9 @@ inline constexpr std::uint8_t kPost = 0x80;
 // Exactly these flags mark published records. Only for agents that state their room in `offset` of
 // their acknowledgements; earlier releases drop such a piece as malformed.
 inline constexpr std::uint8_t kRecords = kMore | kPart | kLastPart;
+// Exactly this flag marks a record that travels as an ordinary message, because its receiver has
+// not stated its room. Earlier releases ignore it.
+inline constexpr std::uint8_t kSingleRecord = kLastPart;
 }  // namespace frame_flag
 
 // `message_type` of a piece with frame_flag::kRecords.

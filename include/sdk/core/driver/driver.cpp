@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "sdk/core/engine/common/stand_in_option.hpp"
 #include "sluice/wire/terms.hpp"
 
 namespace sluice::agentlib {
@@ -61,6 +62,8 @@ Driver::Driver(Identity identity, const EngineOptions& options, std::optional<Se
       datagrams_(4) {
   session_.spread();
   engine_.options().sends_options = !sealer_;
+  if (const Identity& own = session_.identity(); !sealer_)
+    engine_.options().stand_in_option = stand_in_option(own.id, own.name);
 }
 
 std::uint64_t Driver::submit(CallOptions&& options, std::uint64_t now_ns) {

@@ -131,6 +131,8 @@ void Demultiplexer::take_piece(Peer& peer, const Received& in, const Frame& fram
   if (is_reply) return caller_.replies().take_piece(peer, in, frame, now_ns);
   if (is_part) return server_.streams().take_piece(peer, in, frame, now_ns);
   if (has_records) return server_.records().take_piece(peer, in, frame, now_ns);
+  if (frame.flags == frame_flag::kSingleRecord)
+    return server_.records().take_single(peer, in, frame, now_ns);
   server_.messages().take_piece(peer, in, frame, now_ns);
 }
 

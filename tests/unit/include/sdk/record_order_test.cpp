@@ -3,8 +3,11 @@
 
 #include <map>
 #include <string>
+#include <tuple>
 #include <utility>
 
+#include "sdk/core/engine/common/stand_in_option.hpp"
+#include "tests/unit/include/sdk/sealed_net.hpp"
 #include "tests/unit/include/sdk/world.hpp"
 
 namespace sluice::agentlib::record_order_test {
@@ -161,6 +164,112 @@ TEST_F(RecordOrder, ARecordInDoubtKeepsItsPlaceWhenTheNameMovesTwice) {
   run(2000);
   EXPECT_EQ(handled_, "012");
 }
+
+constexpr const char* kName = "a/b/c/1";
+constexpr const char* kStandIn = "a/b/c/1.stand-in-0123456789abcdef";
+constexpr const char* kNextStandIn = "a/b/c/1.stand-in-fedcba9876543210";
+constexpr const char* kSubscriber = "a/b/d/1";
+using Move = std::pair<const char*, const char*>;
+
+// The agents are Drivers that are given only their names and passes, as in a gateway.
+class HeldRecord : public testing::TestWithParam<std::tuple<Seal, Move>> {
+ protected:
+  using Net = sealed::Net;
+  static constexpr std::size_t kLostBytes = 300;
+
+  void SetUp() override {
+    const auto& [seal, move] = GetParam();
+    net_.vouching.seal = seal;
+    subscriber_ = &net_.start(kSubscriber);
+    old_ = &net_.start(move.first);
+    new_ = &net_.start(move.second);
+    publish(*old_, "0");
+    net_.on_path = [this](const std::string& datagram) {
+      return load<Envelope>(datagram.data()).source != old_->id ||
+             (!is_cut_ && datagram.size() < kLostBytes);
+    };
+  }
+  void publish(Net::Agent& from, const std::string& text, std::uint64_t deadline_ns = kNever) {
+    outcome_ = {};
+    from.driver.submit({.to = {.id = subscriber_->id},
+                        .payload = Payload::copy(sealed::bytes_in(text)),
+                        .deadline_ns = deadline_ns,
+                        .user = &outcome_,
+                        .is_ordered = true},
+                       net_.now_ns);
+    net_.run(100);
+  }
+  // Publishes record 1 behind a message that never arrives.
+  void hold(std::uint64_t deadline_ns = kNever) {
+    net_.submit(*old_, kSubscriber, std::string(kLostBytes, 'x'), 0);
+    net_.run(1);
+    publish(*old_, "1", deadline_ns);
+  }
+  void expect_order_after_move() {
+    for (int i = 0; i < 2000 && !outcome_.has_ended; ++i)
+      net_.run(10);
+    EXPECT_EQ(outcome_.failure.reason, SLUICE_OK);
+    ASSERT_EQ(handled(), "0");
+    publish(*new_, "9" + std::string(3000, ' '));
+    EXPECT_EQ(handled(), "019");
+    net_.run(16'000);
+    EXPECT_EQ(handled(), "019");
+  }
+  std::string handled() const {
+    std::string digits;
+    for (const Net::Handled& message : subscriber_->handled)
+      if (message.text[0] != 'x') digits += message.text[0];
+    return digits;
+  }
+
+  Net::Outcome outcome_;  // of the latest record
+  Net net_;
+  Net::Agent* subscriber_ = nullptr;
+  Net::Agent* old_ = nullptr;
+  Net::Agent* new_ = nullptr;
+  bool is_cut_ = false;
+};
+
+TEST_P(HeldRecord, KeepsItsPlaceAfterLostContact) {
+  hold();
+  is_cut_ = true;
+  expect_order_after_move();
+}
+
+TEST_P(HeldRecord, KeepsItsPlaceAfterItsTimeLimit) {
+  hold(net_.now_ns + kNsPerSecond);
+  expect_order_after_move();
+}
+
+TEST_P(HeldRecord, KeepsItsPlaceAfterACancellationWasDropped) {
+  hold();
+  is_cut_ = true;
+  net_.run(14'000);
+  is_cut_ = false;
+  net_.run(600);  // A remaining cancellation would arrive now.
+  expect_order_after_move();
+}
+
+TEST_P(HeldRecord, IsReleasedByARecordButNotByAnotherMessage) {
+  hold(net_.now_ns + kNsPerSecond);
+  net_.call(*new_, kSubscriber, "x", 0);
+  expect_order_after_move();
+}
+
+TEST_P(HeldRecord, IsNotReleasedByAnotherProgram) {
+  hold();
+  publish(net_.start("a/b/c/2.stand-in-0123456789abcdef"), "7");
+  Net::Agent& misnamed = net_.start("a/b/c/3");
+  misnamed.driver.engine().options().stand_in_option = stand_in_option(misnamed.id, kNextStandIn);
+  publish(misnamed, "8");
+  EXPECT_EQ(handled(), "078");
+}
+
+INSTANTIATE_TEST_SUITE_P(Moves, HeldRecord,
+                         testing::Combine(testing::Values(Seal::kOff, Seal::kRequired),
+                                          testing::Values(Move{kName, kStandIn},
+                                                          Move{kStandIn, kName},
+                                                          Move{kStandIn, kNextStandIn})));
 
 }  // namespace
 }  // namespace sluice::agentlib::record_order_test

@@ -48,6 +48,8 @@ void Call::complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) 
     frame.message_type.set(record_type::of(distance, options.batch_size > 1));
     cancel_gaps_before(to, transfer);
     callee_of(to).last_record = std::max(callee_of(to).last_record, transfer);
+  } else if (options.is_ordered) {
+    frame.flags |= frame_flag::kSingleRecord;
   }
   if (sending.transfer != 0) return;
   sending.transfer = transfer;

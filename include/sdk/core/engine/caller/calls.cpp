@@ -254,6 +254,11 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   if (call.options.is_post) message->flags |= frame_flag::kPost;
   message->type = call.options.type;
   message->priority = call.priority();
+  // A channel already tells the receiver the name. The option never displaces a trace context.
+  if (const Bytes name = inputs_.options.stand_in_option;
+      !name.empty() && call.options.is_ordered && !peer.identity() &&
+      call.option_bytes() + name.size() <= kMaxOptionBytes)
+    call.options.header_option = name;
   message->option_bytes = static_cast<std::uint8_t>(call.option_bytes());
   message->is_recorded = call.has(SLUICE_TRACE);
   message->is_ordered = call.options.is_ordered;

@@ -3,8 +3,10 @@
 #pragma once
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "sluice/agent.h"
 #include "sluice/agent/seal.hpp"
@@ -61,6 +63,8 @@ struct EngineOptions {
   // bytes of its replica_id() in accept frames, so that the client gets a broadcast only once.
   // Other agents have 0.
   std::uint32_t replica_tag = 0;
+  // The Driver sets this envelope option for a stand-in's plaintext records.
+  std::vector<std::byte> stand_in_option = {};
   // The program understands SLUICE_EVENT_WARNING.
   bool warns = false;
   // If false, calls have no trace context, because readers of payload-keys expect no options.

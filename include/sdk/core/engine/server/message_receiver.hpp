@@ -33,14 +33,13 @@ class MessageReceiver {
   // complete transfer is marked as finished, and is confirmed with an accept frame if it came as an
   // offer.
   MessagePtr assemble(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
-
- private:
   // Counts a complete message, sets its address, rank and deadline, and queues it for a handler. A
   // request or stream gets a Request whose caller is watched, and a stream goes to the
   // StreamReceiver. A request that needs a free slot and finds none goes back to its sender.
   void deliver(Peer& peer, const Received& in, const Frame& frame, MessagePtr&& message,
                std::uint64_t now_ns);
 
+ private:
   Counters& tally_;           // counts received messages and duplicates
   PeerTransport& transport_;  // queues refusals, and checks timestamps
   // Finds the server of a routed tool call, and says whether lists exist. The Gatekeeper checks

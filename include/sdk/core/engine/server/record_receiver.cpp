@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sdk/core/engine/common/record_batch.hpp"
+#include "sdk/core/engine/common/stand_in_option.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -18,6 +19,11 @@ std::size_t records_in(Message& message) noexcept {
   return count;
 }
 
+void note_stand_in(EarlyRecords& early, const Received& in) {
+  if (in.header.size() > kEnvelopeBytes && !early.replica)
+    early.replica = find_replica_id(in.header, in.envelope.source);
+}
+
 }  // namespace
 
 void RecordReceiver::take_piece(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns) {
@@ -28,6 +34,7 @@ void RecordReceiver::take_piece(Peer& peer, const Received& in, Frame frame, std
     return;
   }
   EarlyRecords& early = requester_of(peer).early;
+  note_stand_in(early, in);
   if (transfer < early.next && !peer.incoming().is_finished(transfer))
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kAbandoned);
   early.next = std::max(early.next, transfer - distance);
@@ -44,6 +51,7 @@ void RecordReceiver::take_piece(Peer& peer, const Received& in, Frame frame, std
   if (message || peer.incoming().has_begun(false, transfer, 0))
     early.last = std::max(early.last, transfer);
   if (!message) return;
+  release_predecessor(peer, in);
   message->type = frame.message_type.get();
   message->sent_to = addressed(in.envelope);
   message->priority = in.envelope.traffic_class();
@@ -54,6 +62,32 @@ void RecordReceiver::take_piece(Peer& peer, const Received& in, Frame frame, std
   early.messages.push_in_order(
       {transfer, std::move(message)},
       [](const auto& one, const auto& other) { return one.first < other.first; });
+  release(peer, false);
+  if (early.messages.empty()) return;
+  holders_[program_of(peer, in)] = peer.id();
+  early.is_holder = true;
+}
+
+void RecordReceiver::take_single(Peer& peer, const Received& in, const Frame& frame,
+                                 std::uint64_t now_ns) {
+  note_stand_in(requester_of(peer).early, in);
+  MessagePtr message = messages_.assemble(peer, in, frame, now_ns);
+  if (!message) return;
+  release_predecessor(peer, in);
+  messages_.deliver(peer, in, frame, std::move(message), now_ns);
+}
+
+RecordReceiver::Program RecordReceiver::program_of(const Peer& peer, const Received& in) {
+  if (in.caller != nullptr)
+    return {replica_id(peer.id(), in.caller->name), in.caller->tenant, true};
+  return {requester_of(peer).early.replica.value_or(peer.id()), in.envelope.tenant.get(), false};
+}
+
+void RecordReceiver::release_predecessor(const Peer& peer, const Received& in) {
+  if (holders_.empty()) return;
+  const auto holder = holders_.find(program_of(peer, in));
+  if (holder == holders_.end() || holder->second == peer.id()) return;
+  if (Peer* predecessor = transport_.peers().find(holder->second)) deliver_all(*predecessor);
 }
 
 void RecordReceiver::release(Peer& peer, bool skips_gaps) {
@@ -69,6 +103,8 @@ void RecordReceiver::release(Peer& peer, bool skips_gaps) {
                                                : deliver(std::move(message));
   }
   early.due_ns = kNever;
+  if (std::exchange(early.is_holder, false))
+    std::erase_if(holders_, [&](const auto& holder) { return holder.second == peer.id(); });
 }
 
 void RecordReceiver::split_batch(Message& batch) {

@@ -4,6 +4,8 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <tuple>
 
 #include "sdk/core/engine/server/message_receiver.hpp"
 
@@ -23,6 +25,8 @@ class RecordReceiver {
   // Reassembles a valid fragment with frame_flag::kRecords, and queues the complete message for
   // deliver_ready(). Refuses it if it was skipped already, or too many records wait out of order.
   void take_piece(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns);
+  // Handles a valid fragment with frame_flag::kSingleRecord, whose message waits for no transfer.
+  void take_single(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
   // Call this after each frame. Delivers the records that no longer wait for an earlier transfer.
   void deliver_ready(Peer& peer) {
     if (!requester_of(peer).early.messages.empty()) release(peer, false);
@@ -35,6 +39,14 @@ class RecordReceiver {
   }
 
  private:
+  // What an agent and its stand-ins have in common: the replica_id(), the tenant, and whether a
+  // channel has authenticated both. A plaintext record thus never releases encrypted ones.
+  using Program = std::tuple<Id, std::uint32_t, bool>;
+
+  static Program program_of(const Peer& peer, const Received& in);
+  // Call this when a record is complete. Delivers the waiting records that its program has sent
+  // through another agent. Their calls have ended, or the program would not have changed agents.
+  void release_predecessor(const Peer& peer, const Received& in);
   // Delivers the waiting records and batches in order, up to the first unfinished transfer, or with
   // `skips_gaps` all of them. Each delivery restarts the time that the others may wait.
   void release(Peer& peer, bool skips_gaps);
@@ -47,9 +59,10 @@ class RecordReceiver {
   const EngineInputs& inputs_;
   MemoryBudget& memory_;
   Counters& tally_;           // counts received, dropped and malformed records
-  PeerTransport& transport_;  // only queues refusals
+  PeerTransport& transport_;  // queues refusals, and finds the holders
   Handlers& handlers_;
-  MessageReceiver& messages_;  // admits, acknowledges and reassembles the fragments
+  MessageReceiver& messages_;      // admits, acknowledges and reassembles the fragments
+  std::map<Program, Id> holders_;  // the agent of each program whose records are waiting
 };
 
 }  // namespace sluice::agentlib

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -50,6 +51,8 @@ struct EarlyRecords {
   std::uint64_t next = 0;                               // All transfers before this one have ended.
   std::uint64_t last = 0;         // the latest transfer of which a piece was accepted
   std::uint64_t due_ns = kNever;  // when the records are delivered despite the gaps
+  std::optional<Id> replica;      // the verified replica_id() of a stand-in without a channel
+  bool is_holder = false;         // RecordReceiver::holders_ lists the agent.
 };
 
 struct Requester final : PeerExtension {
