@@ -115,9 +115,9 @@ view 'fleet?port=core'
 check "a port shows all that the command knows" shows .facts 192.0.2.1/24 'Source guard'
 
 # ---- Markup.
-check "an agent's name cannot have markup" \
-  grep 'is not valid' <(ask agent add 'a/b/c/<b>' 10.77.1.9:1 --tenant 1 2>&1)
-check "nor a router's" grep 'is not allowed' <(ask config set router.name '<b>' 2>&1)
+rejects_markup() { not ask "$@" >"$work/said" 2>&1 && grep -E "<b>' is not (valid|allowed)" "$work/said"; }
+check "an agent's name cannot have markup" rejects_markup agent add 'a/b/c/<b>' 10.77.1.9:1 --tenant 1
+check "nor a router's" rejects_markup config set router.name '<b>'
 view tenants
 check "a rule's markup is text" shows tr no-markup script
 ask config set tenants.two.rate 77 >"$work/out"
