@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
+from collections.abc import Callable, MutableSequence
 from typing import Any
 
 from . import _frames as frames
@@ -44,7 +44,7 @@ class Asking(Events):
             return 1
 
     def submit(self, to: str, data: Any, timeout: float | None, flags: int, conversation: Any, kind: int,
-               options: Options | None) -> int:
+               options: Options | None, begun: MutableSequence[int] | None = None) -> int:
         self.check()
         fields = call_fields(to, "request" if flags & ANSWER_WANTED else "send", conversation, kind, options)
         if to.startswith("*") and flags & (ANSWER_WANTED | PART) == ANSWER_WANTED:
@@ -54,7 +54,10 @@ class Asking(Events):
         if flags & EAGER:
             fields["eager"] = True
         parent = None if options is None or options.parent is None else options.parent._message.call
-        return self._begin(Call(next(self._ids), flags, fields, milliseconds(timeout)), checked(data), parent)
+        call = Call(next(self._ids), flags, fields, milliseconds(timeout))
+        if begun is not None:
+            begun.append(call.id)
+        return self._begin(call, checked(data), parent)
 
     def _begin(self, call: Call, data: Any, parent: Call | None = None) -> int:
         with self._lock:

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 import concurrent.futures
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from threading import get_ident
 from typing import Any
 
@@ -65,17 +65,13 @@ class SharedLink:
             self._is_closed.set()
 
     def wait(self, link: Link, number: int, event: Any, work: Handling | None) -> None:
-        """Gets the next event of a call, or gives the call up. `work`: it ends with that handler's request, which the
-        link does not know if another agent has got it."""
-        try:
-            while (got := link.wait(number, event, WAIT_MS)) == 0:
-                if self.link is None:
-                    raise closed()
-                if work is not None and (parent := work.message) is not None and parent.cancelled:
-                    raise parent_cancelled("unknown")
-        except BaseException:
-            give_up(link, number)
-            raise
+        """Gets the next event of a call. After an exception, give the call up. The call ends with the request of the
+        handler `work`, which the link does not know if another agent has received it."""
+        while (got := link.wait(number, event, WAIT_MS)) == 0:
+            if self.link is None:
+                raise closed()
+            if work is not None and (parent := work.message) is not None and parent.cancelled:
+                raise parent_cancelled("unknown")
         if got < 0:
             raise RuntimeError("the agent is closed")
 
@@ -96,11 +92,12 @@ class SharedLink:
         return bool(written)
 
 
-def give_up(link: Link, number: int) -> None:
-    """Cancels a call whose result nobody wants any more."""
+def give_up(link: Link, numbers: Iterable[int]) -> None:
+    """Cancels the calls whose results nobody wants any more. Ignores those that have ended."""
     event = link.event()
-    link.cancel(number)
-    while link.wait(number, event, 0) == 1:
-        link.take(event)
-        if event.kind != EVENT_PART:
-            break
+    for number in numbers:
+        link.cancel(number)
+        while link.wait(number, event, 0) == 1:
+            link.take(event)
+            if event.kind != EVENT_PART:
+                break

@@ -186,6 +186,29 @@ class AgentTest(WithRouter, unittest.IsolatedAsyncioTestCase):
                 await self.asker.request(to, conversation=conversation)
 
 
+class InterruptTest(WithRouter, unittest.TestCase):
+    def test_ctrl_c_cancels_a_call_that_has_just_begun(self):
+        begun, cancelled = threading.Semaphore(0), threading.Semaphore(0)
+
+        def interrupt(frame, event, _):
+            if (event, frame.f_code.co_name) == ("return", "submit") and begun.acquire(timeout=60):
+                raise KeyboardInterrupt
+
+        with self.sync_agent("server") as server, self.sync_agent("asker") as asker:
+            @server.serve
+            def wait(message):
+                begun.release()
+                while not message.cancelled:
+                    time.sleep(0.01)
+                cancelled.release()
+
+            threading.Thread(target=server.run).start()
+            for call in asker.request, lambda to: next(asker.stream(to)):
+                sys.setprofile(interrupt)  # The exception removes the profiler.
+                self.assertRaises(KeyboardInterrupt, call, SERVER)
+                self.assertTrue(cancelled.acquire(timeout=20))
+
+
 class GeventTest(WithRouter, unittest.TestCase):
     @unittest.skipUnless(importlib.util.find_spec("gevent"), "needs gevent")
     def test_calls_overlap_and_keep_their_errors(self):
