@@ -19,6 +19,10 @@ constexpr std::uint64_t kWrongClockNs = 2 * kNsPerSecond;
 constexpr std::uint64_t kLeastBusyNs = 50 * kNsPerMs;
 constexpr std::uint64_t kMostBusyNs = 120 * kNsPerSecond;
 
+// Limits of the wait before the session asks again for the state of its selectors.
+constexpr std::uint64_t kMinStateRetryNs = 250 * kNsPerMs;
+constexpr std::uint64_t kMaxStateRetryNs = 8 * kNsPerSecond;
+
 constexpr std::uint64_t kMappingNs = 25 * kNsPerSecond;  // Linux forgets one after 30 s or more
 // Silence before an echo: behind NAT, and with selectors that must move if the router has died.
 constexpr std::uint64_t kTranslatedSilenceNs = 5 * kNsPerSecond;
@@ -128,7 +132,19 @@ void Session::take_acceptance(const ReceivedReply& reply, std::uint64_t now_ns) 
   store_terms(reply, now_ns);
   selectors_.take(reply, reply.sequence, sequence_, now_ns);
   selection_.confirm_copy(reply.sequence, now_ns);
+  await_selector_state(reply, now_ns);
   watch_return_path(now_ns);
+}
+
+// A router that is still reading its store does not report whether it has the selectors. If it has
+// lost them, waiting for the next renewal would lose the records of a third of the lease.
+void Session::await_selector_state(const ReceivedReply& reply, std::uint64_t now_ns) {
+  if (reply.selectors || !selectors_.wants_any()) {
+    state_retry_ns_ = 0;
+    return;
+  }
+  state_retry_ns_ = std::clamp(2 * state_retry_ns_, kMinStateRetryNs, kMaxStateRetryNs);
+  renew_ns_ = std::min(renew_ns_, now_ns + state_retry_ns_);
 }
 
 void Session::take_refusal(const ReceivedReply& reply, std::uint64_t now_ns) {

@@ -260,6 +260,7 @@ class Session {
   void take_registration(const ReceivedReply& reply, std::uint64_t now_ns);
   void take_standby_reply(const ReceivedReply& reply, std::uint64_t now_ns);
   void take_acceptance(const ReceivedReply& reply, std::uint64_t now_ns);
+  void await_selector_state(const ReceivedReply& reply, std::uint64_t now_ns);
   void take_refusal(const ReceivedReply& reply, std::uint64_t now_ns);
   bool answers_last_sent(const ReceivedReply& reply) const noexcept;
   bool is_current(const ReceivedReply& reply) const noexcept;
@@ -301,7 +302,8 @@ class Session {
   std::uint32_t sequence_ = 0;
   std::uint64_t incarnation_;  // Register.incarnation
   agent::RequestClock clock_;
-  std::uint64_t renew_ns_ = UINT64_MAX;  // when to register again after a refusal of the time
+  std::uint64_t renew_ns_ = UINT64_MAX;  // when to register again ahead of the schedule
+  std::uint64_t state_retry_ns_ = 0;     // the last wait of await_selector_state()
   ReturnPath return_path_;
   TrustKeeper trust_{identity_.tenant, seed(), sealing_pass()};
 };

@@ -42,7 +42,8 @@ struct ModelRouter {
   std::uint64_t incarnation = 0;
   bool expects_move = false;
   bool issues_tickets = false;
-  bool is_slow = false;          // It handles requests, but its replies do not arrive in time.
+  bool is_slow = false;  // It handles requests, but its replies do not arrive in time.
+  bool is_reading_store = false;
   std::uint64_t claimed_ns = 0;  // The time of the last registration other than as standby.
 
   std::string change_selectors(std::string_view body) {

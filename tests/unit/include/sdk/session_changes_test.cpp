@@ -102,7 +102,8 @@ class SessionChangesTest : public ::testing::Test {
     if (fields(body, 5).empty()) router.claimed_ns = sent;
     if (router.issues_tickets) reply.bytes(14, std::string(sizeof(Ticket), 't')).number(15, 600);
     if (seen_to_) reply.bytes(13, text_of(*seen_to_));
-    return reply.bytes(20, router.change_selectors(body)).take();
+    if (!router.is_reading_store) reply.bytes(20, router.change_selectors(body));
+    return reply.take();
   }
   void deny() {
     Envelope about{};
@@ -321,6 +322,25 @@ TEST_F(SessionChangesTest, SelectorsReturnAtARouterThatHasLostThem) {
   routers_[0].selectors = {"left=over"};
   run(1100 * kMs);
   EXPECT_THAT(routers_[0].selectors, testing::UnorderedElementsAreArray(texts(0, 300)));
+}
+
+TEST_F(SessionChangesTest, LostSelectorsReturnSoonAfterTheRouterHasReadItsStore) {
+  heartbeat_s_ = 1000;
+  ModelRouter& router = routers_[0];
+  router.issues_tickets = true;
+  start();
+  ASSERT_TRUE(finish(want(0, 300)));
+  for (const auto& [reading_s, limit_s] : {std::pair{60U, 8U}, {1U, 1U}}) {
+    router.selectors.clear();
+    router.registrations = 0;
+    router.is_reading_store = true;
+    session_->renew(now_ns_);
+    run(reading_s * kNsPerSecond);
+    EXPECT_LT(router.registrations, 15);
+    router.is_reading_store = false;
+    run(limit_s * kNsPerSecond);
+    EXPECT_EQ(router.selectors.size(), 300U) << reading_s;
+  }
 }
 
 TEST_F(SessionChangesTest, TheSelectorsOfAnIdleAgentFollowAFailover) {
