@@ -486,6 +486,7 @@ class Agent {
                        monotonic_ns());
     if (is_about_standby) return ok;
     if (ok) granted_ = granted;
+    if (ok) failover_.set_cluster_round_trip(reply->cluster_round_trip_ms() * kNsPerMs);
     if (ok) has_previous_key_ = reply->previous_key();
     lease_error_ = ok ? std::nullopt : std::optional(ok.error());
     if (ok && reply->has_selectors()) selectors_.compare(detail::report_of(reply->selectors()));

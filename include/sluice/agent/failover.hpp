@@ -19,7 +19,7 @@ namespace sluice::agent {
 class Failover {
  public:
   // Routers are numbered from 0, in the order of preference.
-  explicit Failover(std::size_t routers) : avoid_until_ns_(routers) {}
+  explicit Failover(std::size_t routers) : avoid_until_ns_(routers), late_until_ns_(routers) {}
 
   // From now on, heartbeats and retries come up to a random part earlier, so that agents which
   // started together, or lost their router together, drift apart. Agents need different seeds.
@@ -47,6 +47,12 @@ class Failover {
   // Sets the router to which the agent returns once it has been in service for some heartbeats.
   void prefer(std::optional<std::size_t> router) noexcept { preferred_ = router; }
 
+  // Gives a new router more time, because it waits up to two round trips for the previous one.
+  void set_cluster_round_trip(std::uint64_t ns) noexcept {
+    extra_tries_ =
+        static_cast<std::uint32_t>((2 * std::min(ns, kNsPerSecond) + kRetryNs / 2) / kRetryNs);
+  }
+
   // The steps that precede a return to the preferred router.
   enum class ReturnPhase : std::uint8_t {
     kNone,     // No return is being prepared.
@@ -64,6 +70,7 @@ class Failover {
     if (now_ns >= normal_.due_ns) {
       if (normal_.unanswered >= tries() && now_ns >= normal_.overdue_ns)
         leave_target(now_ns, heartbeat_ns_);
+      late_until_ns_[normal_.router] = now_ns + kLateNs;
       return send(normal_, false, now_ns);
     }
     if (preferred_ && now_ns >= next_probe_ns()) {
@@ -164,6 +171,7 @@ class Failover {
   static constexpr std::uint32_t kTries = 3;
   static constexpr std::uint64_t kRetryNs = 500 * kNsPerMs;
   static constexpr std::uint64_t kLeavingNs = 15 * kNsPerSecond;
+  static constexpr std::uint64_t kLateNs = 30 * kNsPerSecond;  // Routers reject older requests.
   static constexpr std::uint64_t kStableNs = 600 * kNsPerSecond;
   static constexpr std::uint64_t kOlderNs = 3600 * kNsPerSecond;
 
@@ -209,7 +217,10 @@ class Failover {
   }
   // Returns how many requests each router gets in a round: only one after a round without any
   // answer.
-  std::uint32_t tries() const noexcept { return failures_ < routers() ? kTries : 1; }
+  std::uint32_t tries() const noexcept {
+    if (failures_ >= routers()) return 1;
+    return normal_.router == first_ ? kTries : kTries + extra_tries_;
+  }
   // Returns the time between two attempts. It grows after each round in which no router accepted
   // the agent, so that a recovering cluster is not flooded.
   std::uint64_t retry_ns() noexcept {
@@ -269,11 +280,15 @@ class Failover {
 
   void answered_standby(const Answer& answer, std::uint64_t now_ns) {
     if (answer.accepted && !answer.standby) {
-      // A router of an older release does not support standbys: it has accepted a normal
-      // registration instead, which ended the one at the first router. So register at the first
-      // router again.
+      // A normal registration can end the one at the first router, so register there again.
       normal_.due_ns = now_ns;
       ++changes_;
+      if (std::uint64_t& until_ns = late_until_ns_[standby_.router]; now_ns < until_ns) {
+        until_ns = std::min(until_ns, now_ns + heartbeat_ns_);  // Late answers arrive together.
+        standby_ = {standby_.router, now_ns + heartbeat_ns_, 0};
+        return;
+      }
+      // This cannot be a late answer, so the router's release does not support standbys.
       avoid_until_ns_[standby_.router] = now_ns + kOlderNs;
       if (preferred_ == standby_.router) probe_ns_ = now_ns + kOlderNs;
       choose_standby(now_ns);
@@ -303,6 +318,8 @@ class Failover {
   std::uint64_t accepted_ns_ = 0;  // last normal registration; 0: none yet
   std::uint64_t heartbeat_ns_ = 10 * kNsPerSecond;
   std::vector<std::uint64_t> avoid_until_ns_;  // by router
+  // By router: until when it may still accept a normal registration that was sent to it.
+  std::vector<std::uint64_t> late_until_ns_;
   std::uint64_t changes_ = 0;
   std::optional<QuickRandom> random_;
   bool is_first_leaving_ = false;
@@ -311,6 +328,7 @@ class Failover {
   std::uint64_t return_ns_ = 0;  // 0: no return is planned
   std::uint64_t returned_ns_ = 0;
   unsigned recent_returns_ = 0;
+  std::uint32_t extra_tries_ = 0;
 };
 
 }  // namespace sluice::agent

@@ -173,6 +173,7 @@ void RouterSelection::take_acceptance(std::size_t router, const RegisterReply& r
                      .is_cut_off = is_cut_off,
                      .invites_return = reply.failback && !reply.alone};
     handover_.is_arriving = false;
+    failover_.set_cluster_round_trip(reply.cluster_round_trip_ms * kNsPerMs);
   }
   const bool may_return = reply.failback && !first_router_.pins_agent && !is_closing && !has_copy();
   failover_.prefer(may_return ? std::optional(preferred_) : std::nullopt);

@@ -187,6 +187,59 @@ TEST_F(FailoverTest, AnOlderRouterIsNoStandby) {
   EXPECT_EQ(places(), "B -");
 }
 
+TEST_F(FailoverTest, ALateAnswerOfTheFormerRouterDoesNotPreventTheReturn) {
+  begin(2);
+  failover.prefer(0);
+  dead = {0};
+  run(12);
+  ASSERT_EQ(places(), "B -");
+  dead = {};
+  answer({.router = 0, .standby = false});
+  run(11);
+  EXPECT_EQ(places(), "B A");
+  run(30);
+  EXPECT_EQ(places(), "A B");
+}
+
+TEST_F(FailoverTest, ALateAnswerOfTheNextRouterRepeatsTheMove) {
+  begin(2);
+  run(1);
+  leaving = {0};
+  dead = {1};
+  run(11);
+  ASSERT_EQ(places(), "A -");
+  dead = {};
+  answer({.router = 1, .standby = false});
+  run(0);
+  EXPECT_EQ(places(), "B -");
+}
+
+TEST_F(FailoverTest, ASlowClusterLinkGivesOnlyTheNextRouterMoreTime) {
+  begin(3);
+  failover.set_cluster_round_trip(500 * kNsPerMs);
+  run(1);
+  dead = {0, 1};
+  run(10.6);
+  EXPECT_EQ(failover.target(), 1U);
+  run(2.3);
+  EXPECT_EQ(failover.target(), 1U);
+  run(0.2);
+  EXPECT_EQ(failover.first(), 2U);
+}
+
+TEST_F(FailoverTest, AnOlderRouterIsRecognisedAfterAFailoverToo) {
+  old = {0};
+  begin(2);
+  dead = {0};
+  run(12);
+  dead = {};
+  run(20);
+  requests = 0;
+  run(600);
+  EXPECT_EQ(places(), "B -");
+  EXPECT_EQ(requests, 60) << "only the first router gets heartbeats";
+}
+
 TEST_F(FailoverTest, AnErrorOfTheSocketIsAReasonToAskButNotToFlood) {
   begin(1);
   run(5);
