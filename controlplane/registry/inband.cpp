@@ -173,9 +173,14 @@ InBand::Outcome InBand::refuse(const Request& request, const Denied& denied) {
 // If a later request was accepted, says its time: a program whose clock was ahead, and which has
 // restarted since, can then go on from there.
 InBand::Outcome InBand::refuse(const Request& request, const Error& error) {
-  const bool is_outdated = error.code() == ErrorCode::kTimeout;
-  return refuse(request, status_of(error), error.message(),
-                is_outdated ? registry_.leases.last_request_ns(request.envelope.source) : 0);
+  if (error.code() != ErrorCode::kTimeout)
+    return refuse(request, status_of(error), error.message());
+  const Id& id = request.envelope.source;
+  auto outcome =
+      refuse(request, agent::BAD_TIME, error.message(), registry_.leases.last_request_ns(id));
+  // The news of a move can overtake the agent's last requests, which is no sign of a wrong clock.
+  if (others_ != nullptr && others_->is_handing_over(id)) outcome.log.clear();
+  return outcome;
 }
 
 InBand::Outcome InBand::refuse(const Request& request, int status, const std::string& why,
@@ -397,70 +402,6 @@ void InBand::describe(const Request& request, const std::string& name, bool stan
   }
   outcome.log += fmt::format(" displaced={} displaced_id={}", granted.displaced.size(),
                              to_string(granted.displaced.front()));
-}
-
-bool InBand::is_for_this_router(const Request& request, const std::string& router) const {
-  const auto is_named = [&](const IpAddress& address) { return router == as_text(address); };
-  return is_named(request.to) || std::ranges::any_of(public_, is_named);
-}
-
-// Prevents replay: a request that was recorded at one router must not be accepted by another. Newer
-// agents name the router in the request. For older agents, the router that has the agent is asked,
-// because it knows the agent's latest request.
-std::optional<InBand::Outcome> InBand::check_other_routers(const Request& request,
-                                                           const std::string& router) {
-  if (others_ == nullptr) return std::nullopt;
-  if (!router.empty() && !is_for_this_router(request, router)) {
-    return refuse_other_router(request, router);
-  }
-  const Id& id = request.envelope.source;
-  const auto slot = registry_.agents().find(id);
-  const bool is_here = slot != kNoIndex && !registry_.agents().at(slot).standby;
-  // The agent's retry can be accepted while this request waits for the other router.
-  if (is_here && request.answer &&
-      request.who().timestamp_ns < registry_.leases.last_request_ns(id))
-    return Outcome{};
-  if (is_here || !others_->have(id)) return std::nullopt;
-  if (!request.answer) return Outcome{.asks = request.who()};
-  switch (*request.answer) {
-    case OtherRouters::Answer::kGiven:
-      return std::nullopt;
-    case OtherRouters::Answer::kOutdated:
-      return refuse(request, agent::BAD_TIME,
-                    "another router has accepted a later request from this agent");
-    case OtherRouters::Answer::kConflict:
-      return refuse_conflict(request);
-    case OtherRouters::Answer::kSilent:
-      if (!router.empty()) return std::nullopt;
-      return refuse(request, agent::NOT_READY,
-                    "the router at which the agent is registered is not responding");
-  }
-  return std::nullopt;
-}
-
-// Checks a standby registration. The agent remains at its first router, so no other router has to
-// be asked.
-std::optional<InBand::Outcome> InBand::check_standby(const Request& request,
-                                                     const std::string& router) {
-  if (!is_for_this_router(request, router)) return refuse_other_router(request, router);
-  if (!others_->is_taken(request.envelope.source, request.envelope.tenant.get()))
-    return std::nullopt;
-  return refuse_conflict(request);
-}
-
-InBand::Outcome InBand::refuse_other_router(const Request& request, const std::string& router) {
-  const bool is_address = router.size() == sizeof(IpAddress);
-  return refuse(
-      request, agent::BAD_REQUEST,
-      fmt::format("the request is meant for another router; if NAT forwards {} to this router, add "
-                  "that address to router.public-addresses",
-                  is_address ? to_string(load<IpAddress>(router.data())) : "its address"));
-}
-
-InBand::Outcome InBand::refuse_conflict(const Request& request) {
-  return refuse(request, agent::CONFLICT,
-                "another router has an agent with this id in its configuration or under another "
-                "tenant");
 }
 
 InBand::Outcome InBand::do_unregister(const Request& request) {

@@ -173,6 +173,8 @@ class Leases final : private RegistryObserver {
   }
   // Returns the timestamp of the agent's last accepted request; 0 if none is remembered.
   std::uint64_t last_request_ns(const Id& id) const;
+  // Fails if this request or a later one of the agent was accepted.
+  Status check_time(const Id& id, std::uint64_t timestamp_ns, Time now) const;
   // Ends the wait of a registration for the disk. Returns false if the agent is unknown, or is new
   // and was not written.
   bool confirm(const Id& id, std::uint64_t timestamp_ns, bool is_written);
@@ -223,7 +225,6 @@ class Leases final : private RegistryObserver {
  private:
   void agent_removed(std::uint32_t slot) override;
 
-  Status check_time(const Id& id, std::uint64_t timestamp_ns, Time now) const;
   std::uint32_t granted(std::uint32_t wanted_s) const {
     return std::clamp(wanted_s == 0 ? policy_.default_s : wanted_s, policy_.min_s, policy_.max_s);
   }

@@ -28,6 +28,8 @@ class OtherRouters {
   virtual bool allows_failback() const { return false; }
   // Call this for an agent that will move when its calls have finished.
   virtual void expect_move(const Id& /*id*/) {}
+  // Whether this router has given the agent up, but still serves it.
+  virtual bool is_handing_over(const Id& /*id*/) const { return false; }
   // Whether this router reaches no other one.
   virtual bool is_alone() const { return false; }
   // The round-trip time to the most distant router.

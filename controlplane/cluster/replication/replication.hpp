@@ -123,6 +123,7 @@ class Replication final : public controlplane::OtherRouters,
   void expect_move(const Id& id) override { evacuation_.expect_move(id); }
   bool is_alone() const override { return is_alone_ || evacuation_.is_finished(); }
   std::uint64_t round_trip_ns() const override { return round_trip_ns_; }
+  bool is_handing_over(const Id& id) const override { return handover_.is_handing_over(id); }
   bool have(const Id& id) const override { return handover_.have(id); }
   bool is_taken(const Id& id, std::uint16_t tenant) const override {
     return handover_.is_taken(id, tenant);

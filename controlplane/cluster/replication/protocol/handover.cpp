@@ -99,11 +99,14 @@ std::uint64_t Handover::last_request_ns(const Id& id) const {
   return lease == nullptr ? 0 : registry_.leases.registered_ns(*lease);
 }
 
-// Whether this router has already given the agent up for this request.
+// Whether this router has already given the agent up for this request. An agent repeats its request
+// while it waits, and the other router may have accepted any of these attempts. None of them is
+// valid once the agent has registered here again.
 bool Handover::has_given(std::uint32_t router, const controlplane::Requester& who) const {
   const auto before = contested_.find(who.id);
   return before != contested_.end() && before->second.given_to == router &&
-         before->second.request_ns == who.timestamp_ns;
+         before->second.first_request_ns <= who.timestamp_ns &&
+         std::max(who.timestamp_ns, last_request_ns(who.id)) <= before->second.request_ns;
 }
 
 // Whether this router gives the agent up because another router has received this request.
@@ -127,6 +130,7 @@ void Handover::receive(std::uint32_t router, const Take& take, controlplane::Tim
                                     .endpoint = endpoint_of(take),
                                     .timestamp_ns = take.request_ns()};
   const bool given = has_given(router, who);
+  const bool is_same_move = is_handing_over(id) && contested_.at(id).given_to == router;
   const bool yes = given || gives(who, now);
   Frame frame;
   frame.mutable_given()->set_id(take.id());
@@ -136,12 +140,17 @@ void Handover::receive(std::uint32_t router, const Take& take, controlplane::Tim
     const Agent& agent = registry_.agents().at(slot);
     set_endpoint(*frame.mutable_given(), agent.endpoint);
     if (yes && !agent.standby) {
-      contested_[id] = {.given_to = router,
-                        .request_ns = take.request_ns(),
-                        .until_ns = now.monotonic_ns + kGivenNs,
-                        .overlap_ns = take.arriving() ? kOverlapNs : 0};
-      if (!given && !take.arriving() && moved_)
+      Contest& contest = contested_[id];
+      if (!is_same_move) {
+        contest = {.given_to = router,
+                   .is_arriving = take.arriving(),
+                   .first_request_ns = take.request_ns(),
+                   .overlap_ns = take.arriving() ? kOverlapNs : 0};
+      }
+      if (!given && !contest.is_arriving && moved_)
         moved_({id, agent.tenant, router, agent.endpoint, who.endpoint});
+      contest.request_ns = std::max(contest.request_ns, take.request_ns());
+      contest.until_ns = now.monotonic_ns + kGivenNs;
     }
   }
   send_(router, frame);
@@ -253,6 +262,7 @@ bool Handover::is_settled(const Id& id, Contest& contest, controlplane::Time now
   if (router == contest.given_to && request_ns == contest.request_ns) {
     if (!has_overlap_ended(id, contest, now.monotonic_ns)) return false;
     [[maybe_unused]] const auto removed = registry_.remove(id, now);
+    contest.next_ns = now.monotonic_ns + kAskAgainNs;
     return false;  // the other router may repeat its question before it hears of this
   }
   const Frame take = take_frame(id, agent.tenant, agent.endpoint, request_ns);

@@ -45,14 +45,13 @@ class Handover final : public controlplane::OtherRouters {
   // Sets the function that tells whether all other routers have responded since a certain time.
   using Barrier = std::function<bool(std::uint64_t since_ns)>;
   void set_barrier(Barrier barrier) { barrier_ = std::move(barrier); }
-  // Whether this router has given the agent up, but still serves it.
-  bool is_handing_over(const Id& id) const;
 
   // Lengthens the wait for a router that was asked for an agent.
   void set_round_trip(std::uint64_t ns) { travel_ns_ = 2 * ns; }
 
   // These functions implement the interface OtherRouters, which describes them.
   bool have(const Id& id) const override { return claims_.find(id) != kNoIndex; }
+  bool is_handing_over(const Id& id) const override;
   bool is_taken(const Id& id, std::uint16_t tenant) const override;
   void ask_for(const controlplane::Requester& who, std::function<void(Answer)> done) override;
 
@@ -85,13 +84,15 @@ class Handover final : public controlplane::OtherRouters {
   static constexpr std::size_t kMostShown = 1000;
 
   struct Contest {
-    std::uint64_t since_ns = 0;         // 0: the next tick() sets it
-    std::uint64_t next_ns = 0;          // when to look at it again
-    std::uint32_t given_to = kNoIndex;  // the router that the agent was given to
-    std::uint64_t request_ns = 0;       // the request for which it was given
-    std::uint64_t until_ns = 0;         // how long to wait for that router to claim it
-    std::uint64_t overlap_ns = 0;       // for each of the two steps in which it leaves
-    std::uint64_t remove_ns = 0;        // set when that router has claimed the agent
+    std::uint64_t since_ns = 0;          // 0: the next tick() sets it
+    std::uint64_t next_ns = 0;           // when to look at it again
+    std::uint32_t given_to = kNoIndex;   // the router that the agent was given to
+    bool is_arriving = false;            // The move began as a failover or failback.
+    std::uint64_t first_request_ns = 0;  // the first request for which it was given
+    std::uint64_t request_ns = 0;        // the latest such request
+    std::uint64_t until_ns = 0;          // how long to wait for that router to claim it
+    std::uint64_t overlap_ns = 0;        // for each of the two steps in which it leaves
+    std::uint64_t remove_ns = 0;         // set when that router has claimed the agent
     // The present step waits for responses after this time, unless it is 0.
     std::uint64_t barrier_ns = 0;
     std::uint64_t barrier_limit_ns = 0;  // No step waits for responses beyond this time.

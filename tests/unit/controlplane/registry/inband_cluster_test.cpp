@@ -13,6 +13,7 @@ namespace {
 
 struct OneOtherRouter final : OtherRouters {
   bool is_leaving() const override { return leaving; }
+  bool is_handing_over(const Id&) const override { return handing_over; }
   bool have(const Id& id) const override { return id == agent; }
   bool is_taken(const Id& id, std::uint16_t tenant) const override {
     return id == agent && tenant != tenant_of_agent;
@@ -23,6 +24,7 @@ struct OneOtherRouter final : OtherRouters {
   Id agent;
   std::uint16_t tenant_of_agent = 1;
   bool leaving = false;
+  bool handing_over = false;
 };
 
 class InClusterTest : public InBandTest {
@@ -106,6 +108,35 @@ TEST_F(InClusterTest, AWaitingRequestThatItsRetryHasOvertakenIsDroppedQuietly) {
   EXPECT_TRUE(late.reply.empty());
   EXPECT_EQ(late.log, "");
   EXPECT_EQ(status(handle(first)), agent::BAD_TIME) << "a replay is still rejected";
+}
+
+TEST_F(InClusterTest, AWaitingRequestThatAStandbyRegistrationHasOvertakenIsDroppedQuietly) {
+  others_.agent = id_of_name("a/b/c/1");
+  const auto first = request("10.0.0.1");
+  ASSERT_TRUE(handle(first).asks);
+  ASSERT_EQ(status(handle(request("10.0.0.1", true))), agent::OK);
+  const auto late = handle(first, OtherRouters::Answer::kGiven);
+  EXPECT_TRUE(late.reply.empty());
+  EXPECT_EQ(late.log, "");
+  const auto replayed = handle(first);
+  ASSERT_FALSE(replayed.asks);
+  EXPECT_EQ(status(replayed), agent::BAD_TIME);
+}
+
+TEST_F(InClusterTest, ARequestThatAMoveHasOvertakenIsRejectedWithoutAWarning) {
+  ASSERT_EQ(status(handle(request("10.0.0.1"))), agent::OK);
+  const auto overtaken = request("10.0.0.1");
+  ASSERT_TRUE(registry_.leases.note_move({.id = id_of_name("a/b/c/1"),
+                                          .tenant = 1,
+                                          .endpoint = {},
+                                          .timestamp_ns = now().realtime_ns + 1},
+                                         now()));
+  for (const bool handing_over : {true, false}) {
+    others_.handing_over = handing_over;
+    const auto outcome = handle(overtaken);
+    EXPECT_EQ(status(outcome), agent::BAD_TIME);
+    EXPECT_EQ(outcome.log.empty(), handing_over);
+  }
 }
 
 // Another router with agent a/b/c/8, which offers `echo`.
