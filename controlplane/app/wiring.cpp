@@ -192,6 +192,7 @@ void ControlPlane::Impl::connect_parts() {
   inband->set_reply_path(
       {.when_durable =
            [this](auto callback) { persistence->journal().when_durable(std::move(callback)); },
+       .when_groups_built = std::bind_front(&CapabilityGroups::when_flushed, groups.get()),
        .when_applied = [this](auto callback) { link->when_applied(std::move(callback)); },
        .is_decided =
            [this](const auto& address) {

@@ -32,6 +32,7 @@ void DelayedReplies::send_when_durable(const link::SlotHeader& request, Reply gr
                                        const PendingRequest& pending) {
   const std::uint32_t number = keep(request, std::move(granted));
   waiting_[number].pending = pending;
+  waiting_[number].changed_tenant = pending.envelope.tenant.get();
   path_.when_durable([this, number](const Status& durable) {
     Waiting& waiting = waiting_[number];
     waiting.reply = decide_(std::move(waiting.reply), waiting.pending, durable);
@@ -50,11 +51,17 @@ void DelayedReplies::send_when_applied(std::uint32_t number) {
     if (waiting.deadline_ns == 0) waiting.deadline_ns = now_ns + kLongestWaitNs;
     decided = now_ns >= waiting.deadline_ns;
   }
-  path_.when_applied([this, number, decided](const Status& applied) {
-    if (applied && !decided) return send_when_applied(number);
-    if (applied) inject(waiting_[number]);
-    waiting_.release(number);
-  });
+  const auto await_dataplane = [this, number, decided] {
+    path_.when_applied([this, number, decided](const Status& applied) {
+      if (applied && !decided) return send_when_applied(number);
+      if (applied) inject(waiting_[number]);
+      waiting_.release(number);
+    });
+  };
+  if (!waiting.changed_tenant) return await_dataplane();
+  // If many groups must be rebuilt, the agent repeats its request. That request changes nothing
+  // and does not wait, so the agent neither gives up nor takes this router for dead.
+  path_.when_groups_built(*waiting.changed_tenant, await_dataplane);
 }
 
 void DelayedReplies::inject(Waiting& waiting) {

@@ -1,10 +1,11 @@
 // Sends the replies to requests that agents send as messages. A reply waits until the change that
-// it confirms is durable and the agent's route is in the dataplane: the agent may send messages as
-// soon as it has the reply. Control thread only.
+// it confirms is durable and the agent's route and groups are in the dataplane: the agent may
+// send and expect messages as soon as it has the reply. Control thread only.
 #pragma once
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <utility>
 #include <vector>
@@ -23,6 +24,8 @@ struct ReplyPath {
   using Callback = std::function<void(Status)>;
   // Calls back when all earlier changes of agents are durable, or when writing them has failed.
   std::function<void(Callback)> when_durable;
+  // Calls back when the capability groups reflect all earlier changes of this tenant's agents.
+  std::function<void(std::uint16_t, std::function<void()>)> when_groups_built;
   // Calls back when the dataplane has applied all earlier changes, or the connection is lost.
   std::function<void(Callback)> when_applied;
   // Whether the kernel has answered how to reach this address. Also true if the address is not
@@ -60,6 +63,7 @@ class DelayedReplies {
     link::SlotHeader to{};
     Reply reply;
     PendingRequest pending{};
+    std::optional<std::uint16_t> changed_tenant;  // set if the reply confirms a change
     std::uint64_t deadline_ns = 0;  // for the kernel's answer; 0: it has not been waited for
   };
 

@@ -10,6 +10,7 @@ $two_ports
 leases: {default-s: 3600}
 capabilities:
   - {address: chat, policy: hash, drain-s: 0}
+$(seq -f '  - {address: room/%g, policy: hash}' 200)
 YAML
 start_router r 1 2
 
@@ -95,6 +96,21 @@ kill -CONT "${pid_of[r-cp]}"
 stop lea
 is "the other one gets all further messages" \
   "$(report lea ".by_sender[] | select(.id == \"$(report further .source)\") | .received")" 50
+
+# ---- Groups that take many steps to build. The control plane is stopped as soon as it has confirmed the agent.
+mapfile -t rooms < <(seq -f $'--capability\nroom/%g' 200)
+listen_as h2 ida 10.77.2.1 "${rooms[@]}"
+wait_for gets true '.dataplane.tables.groups > 200' status
+from_port 7702
+static_sender=("${given[@]}")
+listen_as h2 joe 10.77.2.1 "${rooms[@]}" --capability lobby
+kill -STOP "${pid_of[r-cp]}"
+run_as h1 visitor send lobby --capability "${static_sender[@]}" --count 50 --rate 100000
+collect visitor
+wait_handled h1 10.77.1.1
+kill -CONT "${pid_of[r-cp]}"
+stop joe
+is "a capability is reachable as soon as its agent is confirmed" "$(report joe .received)" 50
 
 # ---- Mistakes.
 refused() { # REASON WORD...

@@ -3,6 +3,7 @@
 #include <thread>
 
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/delivery/capabilities/capability.hpp"
 #include "controlplane/routing/link/link.hpp"
 #include "controlplane/routing/tables/next_hop_table.hpp"
 
@@ -29,7 +30,9 @@ void wait_applied(ControlThread& control, const Subsystems& subsystems) {
   auto applied = done->get_future();
   const bool connected = control.run([&] {
     if (subsystems.link.info().state != LinkState::kReady) return false;
-    subsystems.link.when_applied([done](const sluice::Status&) { done->set_value(); });
+    subsystems.capabilities.when_flushed(std::nullopt, [&link = subsystems.link, done] {
+      link.when_applied([done](const sluice::Status&) { done->set_value(); });
+    });
     return true;
   });
   if (connected) applied.wait_for(kLongestWait);

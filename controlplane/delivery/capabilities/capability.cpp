@@ -37,6 +37,13 @@ bool CapabilityGroups::flush() {
   return more;
 }
 
+void CapabilityGroups::when_flushed(std::optional<std::uint16_t> tenant,
+                                    std::function<void()> callback) {
+  if (is_any_size()) return any_size_.when_flushed(tenant, std::move(callback));
+  flush();  // Small groups need only one step.
+  callback();
+}
+
 void CapabilityGroups::use(std::uint32_t features) {
   GroupKeeper* fitting = &small_;
   if ((features & link::kMemberGroups) != 0) fitting = &any_size_;

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <span>
 #include <string>
 #include <unordered_set>
@@ -35,6 +36,9 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   // loop; flush() calls it again if more is left to do.
   void on_dirty(const std::function<void()>& request_flush);
   bool flush();
+  // Calls back when the programmer's tables have the changes that this tenant's agents have caused
+  // so far, or all changes so far if no tenant is given. The callback must not change any group.
+  void when_flushed(std::optional<std::uint16_t> tenant, std::function<void()> callback);
 
   // Call this when a dataplane has connected, before anything is sent to it. `features`:
   // link::Region::features.

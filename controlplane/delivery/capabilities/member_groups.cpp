@@ -126,6 +126,7 @@ void MemberGroups::for_each_address(std::span<const std::uint32_t> addresses, st
 void MemberGroups::admit(std::uint32_t slot, std::uint32_t set) {
   seats_.grow_to(slot + std::size_t{1});
   finish_leaving(agents_.at(slot).id);
+  free_handle(agents_.at(slot).id);  // The agent gets the same handle again.
   const Cohort& cohort = open(set);
   Seat& seat = seats_[slot];
   seat.set = set;
@@ -217,10 +218,22 @@ std::size_t MemberGroups::tidy(Leaver& leaver, std::size_t most) {
 }
 
 void MemberGroups::remove_member(std::uint32_t member) {
-  shares_.members.remove(programmer_.members().at(member).tenant);
+  const MemberSpec spec = programmer_.members().at(member);
+  shares_.members.remove(spec.tenant);
   writer_.forget(member);
   departing_until_ns_.erase(member);
-  programmer_.members().remove(member);
+  // Groups that wait to be rebuilt still have slots with this handle. If another agent got the
+  // handle now, it would receive their messages.
+  retired_[spec.id] = {member, ++retirements_};
+  when_flushed(spec.tenant, [this, id = spec.id, serial = retirements_] {
+    const auto retired = retired_.find(id);
+    if (retired != retired_.end() && retired->second.serial == serial) free_handle(id);
+  });
+}
+
+void MemberGroups::free_handle(const Id& id) {
+  if (const auto retired = retired_.extract(id))
+    programmer_.members().remove(retired.mapped().member);
 }
 
 void MemberGroups::agent_changed(std::uint32_t slot) {
@@ -355,6 +368,8 @@ void MemberGroups::join(std::uint32_t number, const Seat& seat, std::uint16_t te
     writer_.add(group, seat.member);
     if (group.dirty) touch(number, tenant);
   });
+  // Other groups keep delivering until they are rebuilt, but this one has no member here yet.
+  if (address.placed == 1 && address.queued) dirty_.push_urgent(tenant, {number});
 }
 
 void MemberGroups::leave(std::uint32_t number, const Seat& seat, std::uint16_t tenant) {
@@ -461,9 +476,10 @@ void MemberGroups::stop() {
   leavers_.clear();
   leaving_.clear();
   handed_over_.clear();
-  dirty_ = {};
   drains_.clear();
   fits_.clear();
+  while (const auto next = dirty_.take([](std::uint16_t) { return true; }))
+    if (next->second.is_waiter) pass_waiter(next->second.number);
 }
 
 void MemberGroups::hold(bool held) {
@@ -482,8 +498,22 @@ void MemberGroups::touch(std::uint32_t number, std::uint16_t tenant) {
   if (address.queued && address.queued_for == tenant) return;
   address.queued = true;
   address.queued_for = tenant;
-  dirty_.push(tenant, number);
+  dirty_.push(tenant, {number});
   request_flush();
+}
+
+void MemberGroups::when_flushed(std::optional<std::uint16_t> tenant,
+                                std::function<void()> callback) {
+  const std::uint32_t number = waiters_.allocate();
+  waiters_[number] = {1 + dirty_.push_behind(tenant, {number, true}), std::move(callback)};
+  pass_waiter(number);  // Counts the extra 1, which is all if no change is pending.
+}
+
+void MemberGroups::pass_waiter(std::uint32_t number) {
+  if (--waiters_[number].tasks_left > 0) return;
+  const auto callback = std::move(waiters_[number].callback);
+  waiters_.release(number);
+  callback();
 }
 
 bool MemberGroups::flush() {
@@ -502,8 +532,13 @@ bool MemberGroups::flush() {
   while (work < kWorkPerFlush) {
     const auto next = dirty_.take([](std::uint16_t) { return true; });
     if (!next) break;
-    // An entry is obsolete if its address is gone, or was updated in the turn of another tenant.
-    if (std::exchange(addresses_[next->second].queued, false)) work += 1 + update(next->second);
+    const auto [number, is_waiter] = next->second;
+    if (is_waiter) {
+      pass_waiter(number);
+      continue;
+    }
+    // An entry is obsolete if its address is gone, or was updated through another entry.
+    if (std::exchange(addresses_[number].queued, false)) work += 1 + update(number);
   }
   if (dirty_.empty()) {
     for (const Id& id : std::exchange(handed_over_, {}))

@@ -79,6 +79,8 @@ class MemberGroups final : public GroupKeeper {
   void address_changed(const Id& id);  // in the address book
   // Brings this address up to date now. Returns false if the sender's share has no room for it.
   bool settle(const Id& id, std::uint16_t sender);
+  // See CapabilityGroups::when_flushed().
+  void when_flushed(std::optional<std::uint16_t> tenant, std::function<void()> callback);
 
   // These functions implement the interface GroupKeeper, which describes them.
   void start() override;
@@ -166,6 +168,7 @@ class MemberGroups final : public GroupKeeper {
   bool may_have_moved(const Leaver& leaver) const;
   void hand_over(const Id& id, Leaver leaver);
   void finish_leaving(const Id& id);
+  void free_handle(const Id& id);
   void remove_member(std::uint32_t member);
   void set_traits(std::uint32_t member, const MemberTraits& traits);
   bool serves(const AddressGroup& group, std::uint32_t member) const;
@@ -183,6 +186,16 @@ class MemberGroups final : public GroupKeeper {
   void change_behind(std::uint32_t slot, std::uint32_t set, int sign);
   void weigh_peer(std::uint32_t number, const Agent& agent, int change);
 
+  // An entry of `dirty_`: the number of an address, or of a waiter for the entries before it.
+  struct Task {
+    std::uint32_t number = 0;
+    bool is_waiter = false;
+  };
+  struct Waiter {
+    std::size_t tasks_left = 0;
+    std::function<void()> callback;
+  };
+  void pass_waiter(std::uint32_t number);
   void request_flush();
   void touch(std::uint32_t number, std::uint16_t tenant = 0);
 
@@ -238,11 +251,18 @@ class MemberGroups final : public GroupKeeper {
   std::vector<Cohort> cohorts_;  // by set
   ChunkedArray<Seat> seats_;     // by slot of the agent
   std::unordered_map<Id, Leaver, IdHash> leavers_;
-  std::deque<Id> leaving_;            // keys of leavers_, some of which are gone
-  std::vector<Id> handed_over_;       // further keys of leavers_; see hand_over()
-  TenantTurns<std::uint32_t> dirty_;  // numbers of addresses
-  std::set<std::uint32_t> crowded_;   // addresses with a group that waits for room
-  std::uint32_t retry_from_ = 0;      // in crowded_
+  std::deque<Id> leaving_;       // keys of leavers_, some of which are gone
+  std::vector<Id> handed_over_;  // further keys of leavers_; see hand_over()
+  struct Retired {
+    std::uint32_t member = 0;
+    std::uint32_t serial = 0;  // The agent may return and leave again.
+  };
+  std::unordered_map<Id, Retired, IdHash> retired_;
+  std::uint32_t retirements_ = 0;
+  TenantTurns<Task> dirty_;
+  SlotArray<Waiter> waiters_;
+  std::set<std::uint32_t> crowded_;  // addresses with a group that waits for room
+  std::uint32_t retry_from_ = 0;     // in crowded_
   struct Drain {
     std::uint64_t since_ns = 0;
     bool done = false;  // the member has no routing keys any more

@@ -16,6 +16,11 @@ class DelayedRepliesTest : public ::testing::Test {
   DelayedRepliesTest() {
     replies_.set_path(
         {.when_durable = [this](auto callback) { durable_.push_back(std::move(callback)); },
+         .when_groups_built =
+             [this](auto tenant, auto callback) {
+               if (tenant != kBusyTenant) return callback();
+               built_.emplace_back([callback](const Status&) { callback(); });
+             },
          .when_applied = [this](auto callback) { applied_.push_back(std::move(callback)); },
          .is_decided = [this](const IpAddress&) { return decided_; },
          .inject = [this](const link::SlotHeader& to,
@@ -41,8 +46,10 @@ class DelayedRepliesTest : public ::testing::Test {
     return header;
   }
 
+  static constexpr std::uint16_t kBusyTenant = 4;
   bool decided_ = true;
   Waiting durable_;
+  Waiting built_;
   Waiting applied_;
   std::vector<std::pair<link::SlotHeader, Reply>> sent_;
   DelayedReplies replies_{[](Reply granted, const PendingRequest&, const Status& durable) {
@@ -64,6 +71,17 @@ TEST_F(DelayedRepliesTest, WaitForTheStoreAndThenForTheDataplane) {
   EXPECT_EQ(to.port, 3u);
   EXPECT_EQ(to.received_ns, 0u);
   EXPECT_EQ(to.remote, *parse_ip("10.0.0.2"));
+}
+
+TEST_F(DelayedRepliesTest, ConfirmAChangeOnlyWhenItsGroupsAreApplied) {
+  PendingRequest pending{};
+  pending.envelope.tenant.set(kBusyTenant);
+  replies_.send_when_durable(request(), {1}, pending);
+  answer(durable_);
+  EXPECT_TRUE(applied_.empty());
+  answer(built_);
+  answer(applied_);
+  EXPECT_EQ(sent_.size(), 1U);
 }
 
 TEST_F(DelayedRepliesTest, SayWhatTheStoreDidNotTake) {

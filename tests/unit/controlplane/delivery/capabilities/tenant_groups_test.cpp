@@ -365,5 +365,86 @@ TEST_P(TenantHistories, EndWithTheRightMembersAndCounts) {
   }
 }
 
+// Tenant 4 has changes that need many steps.
+class GroupBacklogTest : public TenantGroupsTest {
+ protected:
+  GroupBacklogTest() {
+    std::vector<std::string> names;
+    for (int i = 0; i < 20; ++i)
+      book(names.emplace_back("chat/" + std::to_string(i)).c_str(), GroupPolicy::kHash);
+    pump();
+    join("a/b/c/one", names);
+    join("a/b/c/two", names);
+    join("a/b/c/late", {"late"});
+    join("a/b/c/other", {"other"}, 5);
+  }
+  // Flushes until the callback is called, and sends the result to the dataplane.
+  void await(std::optional<std::uint16_t> tenant) {
+    int calls = 0;
+    capabilities_.when_flushed(tenant, [&calls] { ++calls; });
+    while (calls == 0 && capabilities_.flush()) {
+    }
+    EXPECT_EQ(calls, 1);
+    while (programmer_.feed().pump(tables_, 1'000'000, 1)) {
+    }
+  }
+};
+
+TEST_F(GroupBacklogTest, ATenantWaitsForItsOwnChangesOnly) {
+  await(6);
+  EXPECT_FALSE(tables_.routes.contains(key("other", 5)));
+  await(5);
+  EXPECT_TRUE(tables_.routes.contains(key("other", 5)));
+  EXPECT_FALSE(tables_.routes.contains(key("late")));
+  await(4);
+  EXPECT_TRUE(tables_.routes.contains(key("late")));
+}
+
+TEST_F(GroupBacklogTest, ANewCapabilityGoesBeforeRebuilds) {
+  pump();
+  quit("a/b/c/two");
+  join("a/b/c/new", {"new"});
+  EXPECT_TRUE(capabilities_.flush()) << "rebuilds are still pending";
+  await(6);
+  EXPECT_TRUE(tables_.routes.contains(key("new")));
+}
+
+TEST_F(GroupBacklogTest, ANewAgentInheritsNoSlotsOfOneThatHasLeft) {
+  pump();
+  const std::size_t members = tables_.members.size();
+  quit("a/b/c/two");
+  await(6);
+  join("a/b/c/new", {"new"});
+  await(6);
+  EXPECT_EQ(std::ranges::count(tables_.members_at(key("chat/19")), id_of_name("a/b/c/new")), 0);
+  pump();
+  EXPECT_EQ(tables_.members.size(), members);
+}
+
+TEST_F(GroupBacklogTest, AnAgentMayReturnAndLeaveBeforeItsGroupsAreRebuilt) {
+  pump();
+  for (int round = 0; round < 2; ++round) {
+    quit("a/b/c/two");
+    join("a/b/c/two", {"back"});
+  }
+  EXPECT_EQ(at("back"), "two");
+  EXPECT_EQ(shares().members.used().total(), tables_.members.size());
+}
+
+TEST_F(GroupBacklogTest, ACommandWaitsForAllTenants) {
+  await(std::nullopt);
+  EXPECT_TRUE(tables_.routes.contains(key("other", 5)));
+  EXPECT_TRUE(tables_.routes.contains(key("late")));
+}
+
+TEST_F(GroupBacklogTest, NoWaiterIsForgottenWhenAnOlderDataplaneConnects) {
+  int calls = 0;
+  capabilities_.when_flushed(std::nullopt, [&calls] { ++calls; });
+  connect(0);
+  EXPECT_EQ(calls, 1);
+  capabilities_.when_flushed(4, [&calls] { ++calls; });
+  EXPECT_EQ(calls, 2);
+}
+
 }  // namespace
 }  // namespace sluice::controlplane
