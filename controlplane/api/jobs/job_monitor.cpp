@@ -63,13 +63,14 @@ void JobMonitor::tick(std::uint64_t now_ns) {
   if (served_ns_.empty()) attached_ns_.reset();
 }
 
-bool JobMonitor::is_served(std::uint16_t tenant) const {
-  return calls_.count_members(tenant, jobs::kCapability, id_of_name(jobs::kCapability)) != 0;
+bool JobMonitor::is_served(std::uint16_t tenant, Scope scope) const {
+  return calls_.count_members(tenant, jobs::kCapability, id_of_name(jobs::kCapability), scope) != 0;
 }
 
+// A daemon that has crashed on this router stays registered until its lease expires.
 bool JobMonitor::is_served_elsewhere() const {
   return !connection_ && std::ranges::all_of(calls_.tenants(), [this](const auto& tenant) {
-    return !tenant.second.jobs || is_served(tenant.first);
+    return !tenant.second.jobs || is_served(tenant.first, Scope::kOtherRouters);
   });
 }
 

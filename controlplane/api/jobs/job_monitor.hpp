@@ -34,7 +34,8 @@ class JobMonitor {
   bool is_served_elsewhere() const;
 
  private:
-  bool is_served(std::uint16_t tenant) const;
+  using Scope = calls::CallStats::Scope;
+  bool is_served(std::uint16_t tenant, Scope scope = Scope::kAllRouters) const;
 
   calls::CallStats& calls_;
   std::optional<std::uint64_t> connection_;

@@ -85,8 +85,8 @@ void CallStats::member_removed(std::uint32_t /*capability*/, std::uint32_t slot)
   departed_[last_departed_].name = agent.name_view();
 }
 
-std::uint64_t CallStats::count_members(std::uint16_t tenant, std::string_view name,
-                                       const Id& id) const {
+std::uint64_t CallStats::count_members(std::uint16_t tenant, std::string_view name, const Id& id,
+                                       Scope scope) const {
   const auto serving = controlplane::serving_tenants(parts_.tenants, tenant, name);
   const auto& capabilities = parts_.registry.agents().capabilities();
   std::uint64_t elsewhere = 0;
@@ -103,6 +103,7 @@ std::uint64_t CallStats::count_members(std::uint16_t tenant, std::string_view na
       if (const auto* list = capabilities.at(known).find(true, owner)) behind_peers += list->agents;
     }
   }
+  if (scope == Scope::kOtherRouters) here = 0;
   return here + std::max(elsewhere, behind_peers);  // a configured peer may be in the cluster, too
 }
 

@@ -60,8 +60,10 @@ class CallStats final : private controlplane::RegistryObserver {
   // the question cannot be parsed.
   std::string answer(const std::string& question, std::uint64_t now_ns);
 
-  // Counts the replicas of a capability on all routers.
-  std::uint64_t count_members(std::uint16_t tenant, std::string_view name, const Id& id) const;
+  // Counts the replicas of a capability on all routers, or only on the other ones.
+  enum class Scope : std::uint8_t { kAllRouters, kOtherRouters };
+  std::uint64_t count_members(std::uint16_t tenant, std::string_view name, const Id& id,
+                              Scope scope = Scope::kAllRouters) const;
   CallTable& table() { return table_; }
   const CallTable& table() const { return table_; }
   const controlplane::CallReports& reports() const { return parts_.reports; }

@@ -56,7 +56,7 @@ check "the commit says that jobs do not move" grep "move the files in $work/jobs
 check "and names the daemon to restart" grep 'takes effect after a restart of sluice-jobs' "$work/out"
 check "the daemon asks for a restart after a move" wait_for logged j restart_needed
 check "a backup fails until then" refused "still uses $work/jobs" back_up stale
-stop j INT
+kill9 j
 check "and warns if the new directory has no jobs" grep 'warning: the backup contains no jobs' <(back_up empty)
 start_jobs j
 left_behind="warning: the backup lacks the jobs of a database .* with $work/jobs;"

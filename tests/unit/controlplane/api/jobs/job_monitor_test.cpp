@@ -3,6 +3,7 @@
 
 #include "controlplane/api/calls/call_survey.hpp"
 #include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
+#include "tests/unit/controlplane/delivery/capabilities/fake_routers.hpp"
 
 namespace sluice::controlplane::job_monitor_test {
 namespace {
@@ -33,6 +34,7 @@ class JobMonitorTest : public testing::Test {
     return calls::show_service(ask_, request, 0).value_or(api::ShowServiceReply()).jobs().waiting();
   }
 
+  FakeRouters others_;
   calls::ReportingRouter router_;
   JobMonitor monitor_{router_.call_stats};
   jobs::link::Report report_;
@@ -53,7 +55,11 @@ TEST_F(JobMonitorTest, ATenantNeedsADaemonAfterAGracePeriod) {
 
 TEST_F(JobMonitorTest, KnowsWhetherOnlyAnotherRouterHasTheDaemon) {
   EXPECT_FALSE(monitor_.is_served_elsewhere());
-  router_.offer("sluice/jobs/daemon/b-1", "sluice/jobs");
+  router_.offer("sluice/jobs/daemon/crashed-1", "sluice/jobs");
+  EXPECT_FALSE(monitor_.is_served_elsewhere());
+  others_.paths.emplace_back();
+  others_.offers[id_of_name("sluice/jobs")].push_back({0, 1, 1});
+  router_.call_stats.set_routers(others_);
   EXPECT_TRUE(monitor_.is_served_elsewhere());
   add_backlog("@work");
   EXPECT_FALSE(monitor_.is_served_elsewhere());
