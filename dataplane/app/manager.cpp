@@ -108,7 +108,6 @@ int Manager::run() {
   next_link_poll_ns_ = 0;
   footprint_.follow(parts_.ports, parts_.status);
   parts_.changer.hold(false);
-  if (std::exchange(replace_again_, false)) start_successor();
   while (signal_ == 0)
     turn();
   return signal_;
@@ -135,6 +134,7 @@ void Manager::turn() {
   bool more = parts_.apply.turn();
   more = parts_.host.to_kernel() || more;
   change_ports();
+  if (std::exchange(replace_again_, false)) start_successor();
   periodic(monotonic_ns());
   captures_.follow_ports();
   sleep_and_serve(more);
@@ -207,11 +207,11 @@ void Manager::start_successor() {
     return parts_.successor.give_up(
         "a router without the kernel's network cannot replace its dataplane; restart 'sluice dev'");
   }
-  if (stands_by_ || resets_.is_busy()) {
+  if (stands_by_ || resets_.is_busy() || !parts_.changer.is_idle()) {
     replace_again_ = true;
     return;
   }
-  if (!parts_.changer.is_idle() || parts_.exclusive.are_closed())
+  if (parts_.exclusive.are_closed())
     return parts_.successor.give_up(
         "the dataplane is changing its ports; try again when that is done");
   std::vector<config::Port> ports;  // as they are now

@@ -113,7 +113,7 @@ class Manager {
   bool hands_over_ = false;  // the exclusive devices are being closed
   // Why the replacement has failed. It is reported after the first attempt to reopen the devices.
   std::optional<std::string> successor_failure_;
-  bool replace_again_ = false;         // requested during stand_by() or an attempt to open
+  bool replace_again_ = false;         // requested during stand_by() or work on the ports
   std::vector<std::uint16_t> paused_;  // host interfaces whose worker's ring is full
   std::array<std::vector<IpAddress>, kMaxPorts> known_addresses_;  // at the last poll, sorted
   std::uint64_t next_link_poll_ns_ = 0;

@@ -58,6 +58,24 @@ pid_of[r-dp]=$(get .dataplane.pid status)
 for n in 1 5; do check "NIC $n works afterwards" wait_for pings $n; done
 check "and the new dataplane tries the others" wait_for reports "$(nic_address 2) .*cannot start"
 
+# The simulated driver blocks while it writes its new MTU to a pipe.
+old=${pid_of[r-dp]}
+mkfifo "$work/pipe"
+ln -f "$work/pipe" /run/nics/1/mtu
+sed -i 's/name: p1,/& mtu: 1400,/' "$work/r.yaml"
+start reloading ask config reload
+is_blocked() { grep -qE 'wait_for_partner|fifo_open' "/proc/$old"/task/*/wchan; }
+wait_for is_blocked
+kill -USR2 "$old"
+wait_for grep -qE '^ShdPnd:\s+0+$' "/proc/$old/status"
+rm /run/nics/1/mtu
+cat "$work/pipe" >"$work/out"
+collect reloading
+check "a replacement waits for a change of the ports" wait_for gets true ".dataplane.pid > $old" status
+wait_ready r
+pid_of[r-dp]=$(get .dataplane.pid status)
+commit set ports.p1.mtu 1500 >"$work/out"
+
 check "a port that is not open can be disabled" ask port disable p2
 check "which ends its problem" wait_for not reports "$(nic_address 2)"
 check "and enabled" ask port enable p2
