@@ -93,10 +93,15 @@ std::string Paint::with(std::string_view code, std::string_view text) const {
 }
 
 void Table::drop_if_empty(std::string_view heading) {
-  const auto column = std::ranges::find(headings_, heading) - headings_.begin();
+  const auto title = [](std::string_view text) {
+    return text.substr(text.starts_with('>') ? 1 : 0);
+  };
+  const auto found = std::ranges::find(headings_, title(heading), title);
+  if (found == headings_.end()) return;
+  const auto column = found - headings_.begin();
   const auto is_empty = [&](const auto& row) { return row.begin()[column].empty(); };
   if (!std::ranges::all_of(rows_, is_empty)) return;
-  headings_.erase(headings_.begin() + column);
+  headings_.erase(found);
   for (auto& row : rows_)
     row.erase(row.begin() + column);
 }

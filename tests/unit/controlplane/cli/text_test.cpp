@@ -52,6 +52,14 @@ TEST(Text, TablesAlignDespiteColoursAndUtf8) {
             "\x1b[32mlong name\x1b[0m  1,000\n");
 }
 
+TEST(Table, DropsAnEmptyColumnWhateverItsAlignment) {
+  Table table({"NAME", ">FAILED", ">OPEN", "NOTE"});
+  table.row({"a", "", "", "b"});
+  for (const char* heading : {"FAILED", ">OPEN", "NOTE", "UNKNOWN"})
+    table.drop_if_empty(heading);
+  EXPECT_EQ(table.text(Paint()), "NAME  NOTE\na     b\n");
+}
+
 TEST(Text, ForeignTextCannotDriveTheTerminal) {
   EXPECT_EQ(printable("a\x1b[2Jb\n"), "a?[2Jb?");
   EXPECT_EQ(printable_lines("a\x1b[2Jb\nc\rd"), "a?[2Jb\nc?d");
