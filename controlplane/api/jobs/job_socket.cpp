@@ -83,6 +83,7 @@ void JobSocket::adopt(UniqueFd socket) {
 // Reads one packet per turn of the event loop, so that a busy daemon cannot delay other work.
 void JobSocket::read(std::uint64_t connection) {
   asio::posix::stream_descriptor& socket = connections_.at(connection);
+  // NOLINTNEXTLINE(clang-analyzer-unix.BlockInCriticalSection): The socket is non-blocking.
   const ssize_t size = ::recv(socket.native_handle(), buffer_.data(), buffer_.size(), MSG_TRUNC);
   if (size < 0 && errno == EAGAIN) {
     socket.async_wait(asio::posix::descriptor_base::wait_read,

@@ -35,7 +35,6 @@ bool ServiceState::is_synchronised(const Facts& facts, std::uint64_t now_ns) {
 
 bool ServiceState::is_isolated(const Facts& facts, std::uint64_t now_ns) {
   constexpr std::uint64_t kResolvingNs = 2 * kNsPerSecond;  // for the neighbours of a new dataplane
-  constexpr std::uint64_t kWitnessLostNs = 2 * kNsPerSecond;
   has_reached_a_router_ = has_reached_a_router_ || facts.reaches_a_router;
   if (facts.reaches_a_router || !has_reached_a_router_ ||
       now_ns < dataplane_away_ns_ + kResolvingNs) {
@@ -45,6 +44,7 @@ bool ServiceState::is_isolated(const Facts& facts, std::uint64_t now_ns) {
   }
   if (!cut_off_ns_) cut_off_ns_ = now_ns;
   std::erase_if(witnesses_, [now_ns](const auto& entry) {
+    constexpr std::uint64_t kWitnessLostNs = 2 * kNsPerSecond;
     return now_ns >= entry.second.answered_ns + kWitnessLostNs;
   });
   return facts.is_unplugged || std::ranges::any_of(witnesses_, [](const auto& entry) {

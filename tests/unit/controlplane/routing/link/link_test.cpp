@@ -73,7 +73,7 @@ TEST_F(LinkTest, WhatIsInvalidIsCountedAndTheFirstIsLogged) {
 }
 
 TEST_F(LinkTest, TheReportsInASlotAreHandedOutUpToTheFirstThatIsInvalid) {
-  struct Reports final : LinkObserver {
+  struct ReportObserver final : LinkObserver {
     void on_report(const link::Report&, std::string_view payload) override { all += payload; }
     std::string all;
   } reports;
