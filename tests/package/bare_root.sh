@@ -242,7 +242,7 @@ upgraded() {
   local before
   before=$(installed router)
   check "$1: $upgrade" apt_on router /packages "$upgrade"
-  is "no package goes, and no other comes" "$(diff <(echo "$before") <(installed router) | grep '^[<>]')" "${2:+> $2}"
+  is "no package goes, and no other comes" "$(installed router | sort)" "$(printf '%s\n' "$before" "${@:2}" | sort)"
   # shellcheck disable=SC2046  # a word for each package
   is "all have the new version" "$(on router dpkg-query -W -f '${Version}\n' $(ours router) | sort -u)" "$version"
 }

@@ -24,8 +24,14 @@ rm "$work/hangs"
 check "submissions work again" wait_for job submit @work --data 'echo plain-secret'
 check "the files contain no plaintext" not grep -r plain-secret "$work/jobs"
 
-fallocate -l $((($(df -k --output=avail "$work/jobs" | tail -n 1) - 900) * 1024)) "$work/jobs/filler"
-check "a nearly full disk rejects new jobs" wait_for rejects jobs.min-free-mb
+# The daemon first frees the space of its WAL, so the disk is filled again before each attempt.
+rejects_when_nearly_full() {
+  local free_kb
+  free_kb=$(df -k --output=avail "$work/jobs" | tail -n 1)
+  ((free_kb <= 900)) || head -c "$((free_kb - 900))K" /dev/zero >>"$work/jobs/filler"
+  rejects jobs.min-free-mb
+}
+check "a nearly full disk rejects new jobs" wait_for rejects_when_nearly_full
 cat /dev/zero >>"$work/jobs/filler" 2>/dev/null || true
 touch "$work/full"
 check "a full disk is logged" wait_for logged j 'disk is full'

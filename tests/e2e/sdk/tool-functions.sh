@@ -45,6 +45,7 @@ progress_of() {
     jq -r 'if .result then "end" else .params | "\(.progress + 0)/\(.total + 0):\(.message)" end' | xargs
 }
 echoed() { call echo '"arguments":{"value":'"$1}" | jq -cS '.result | del(.resultType)'; }
+figures='.service | "\(.total.calls) \(.total.failed) \(.total.errors) \(.health)"'
 
 for app in py ts; do
   pass=$(make_pass one --tool $app/cart_add)
@@ -81,6 +82,9 @@ for app in py ts; do
   is "a model reads a 404" "$(answers find)" 'not sold here'
   check "and a crash" grep 'a bug' <<<"$(answers crash)"
   check "whose log names the function" wait_for grep -q "handler of '$app/crash'" ${app}a.log ${app}b.log
+  # Health covers only the last minute, so these checks must follow the calls.
+  check "404s leave the function healthy" wait_for gets '12 12 0 good' "$figures" service show $app/find
+  check "crashes make it fail" wait_for gets '12 12 12 failing' "$figures" service show $app/crash
 done
 is "a Python generator can yield images" "$(app=py pass=$(make_pass web) call slides | jq -cS .result.content)" \
   '[{"text":"title","type":"text"},{"data":"/w==","mimeType":"image/png","type":"image"}]'
@@ -89,11 +93,8 @@ is "whose progress has no text" "$(app=py pass=$(make_pass web) progress_of slid
 start_console r
 start_browser
 visit "$link"
-figures='.service | "\(.total.calls) \(.total.failed) \(.total.errors) \(.health)"'
 for app in py ts; do
-  check "$app: 404s leave the function healthy" wait_for gets '12 12 0 good' "$figures" service show $app/find
-  check "crashes make it fail" wait_for gets '12 12 12 failing' "$figures" service show $app/crash
-  check "the server counts each call of a tool once" wait_for gets '24 0' \
+  check "$app: the server counts each call of a tool once" wait_for gets '24 0' \
     '.tools[] | select(.name == "cart_add").total | "\(.calls) \(.failed)"' service show mcp/$app --tenant 1
   view "service?name=mcp/$app&tenant=1"
   check "the console shows the crash" shows '.entries li' 'in crash' crashed "$(agent $app | cut -d/ -f1-3)"
