@@ -157,7 +157,7 @@ build_and_run_tests() {
 print_failures() {
   [ "${#failures[@]}" -gt 0 ] || return 0
   say "what has failed:"
-  printf '%.200s\n' "${failures[@]:0:30}"
+  printf '%.600s\n' "${failures[@]:0:30}"
 }
 
 # print_slowest COUNT SINCE DIR...: the tests that took longest in these build directories, of those that ran after the

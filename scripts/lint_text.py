@@ -84,7 +84,8 @@ LOST_STATUS = re.compile("|".join([
     rf'-z "{SUBSTITUTION}',
     rf"""{SUBSTITUTION}.*\)" ==? (''|"")""",
     rf'\bnot grep .*((?<!f) <\(|<<<"{SUBSTITUTION})',
-    r"\bnot ask(_of)? (?!.*2>&1 && grep)",
+    r'\bnot (ask(_of)?|gets|(in_host \S+ )?"\$sluice") (?!.*2>&1 && grep)',
+    r"""\bprints (''|"") metric """,
 ]))
 CPP = (".cpp", ".hpp")
 TEXT = (".cpp", ".hpp", ".py", ".sh", ".build", ".txt", ".yaml", ".yml", ".proto", ".md", ".service", ".json",
@@ -261,6 +262,9 @@ CASES = [
     ("tests/e2e/a.sh", 'check "none" test -z "$(drops)"\n', "status"),
     ("tests/e2e/a.sh", '[ "$(drops)" = "" ]\n', "status"),
     ("tests/e2e/a.sh", 'check "gone" not ask agent show a\n', "status"),
+    ("tests/e2e/a.sh", 'check "other" not gets 1 .a status\n', "status"),
+    ("tests/e2e/a.sh", 'check "denied" not in_host h1 "$sluice" ping a\n', "status"),
+    ("tests/e2e/a.sh", 'check "none" prints "" metric a\n', "status"),
     ("tests/e2e/a.sh", 'check "none" not grep x <(drops)\n', "status"),
     ("tests/e2e/a.sh", 'check "none" not grep x <<<"$(drops)"\n', "status"),
     ("tests/e2e/a.sh", 'check "none" prints "" drops\nis "zero" "$(count)" 0\nis "two" "$(drops | wc -l)" 2\n', None),

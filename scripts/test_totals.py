@@ -48,7 +48,7 @@ def cases_by_program(path):
 
 def tap_details(output, case):
     """The comments that follow a failed TAP case, which say what it got, shortened to one line."""
-    found = re.search(rf"^not ok {re.escape(case)}\n((?:#.*\n){{1,4}})", output, re.M)
+    found = re.search(rf"^not ok {re.escape(case)}\n((?:#.*\n){{1,5}})", output, re.M)
     return " (" + " ".join(re.sub("(?m)^#", "", found[1]).split())[:600] + ")" if found else ""
 
 

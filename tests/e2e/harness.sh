@@ -85,6 +85,7 @@ finish
 TEXT
 is "a failed check fails the scenario" "$inner_status" 1
 check "the output names the check" grep -qx 'not ok 1 - wrong' "$work/bad.out"
+check "and its line" grep -qx '# at bad.sh:4' "$work/bad.out"
 check "logs are shown" grep -q '^#   some words' "$work/bad.out"
 check "logs are kept" grep -qx 'some words' "$inner_build/meson-logs/e2e/bad/router.log"
 check "copies of programs are renamed" test -e "$inner_build/meson-logs/e2e/bad/sluice-dataplane.copy"
@@ -102,14 +103,17 @@ check "no line" not mentions text false
 check "no log" not logged absent text
 check "no file" not grep text /nowhere
 check "no program" not /nowhere
+host h1
+check "no program on a host" not in_host h1 nowhere
+check "no such process" not alive nobody
 check "a crash" not sh -c 'kill -KILL $$'
 check "no router" gets '' .store.error status
-check "no other value" not gets text .store.error status
+check "no other value" not gets text .store.error status # lint: allow status: it is the subject
 check "no metrics" not total_reaches request_accepted 1
 check "no report" prints '' report crashed .notices
 finish
 TEXT
-is "a command without an answer passes no check" "$(grep -c '^not ok' "$work/unanswered.out")" 12
+is "a command without an answer passes no check" "$(grep -c '^not ok' "$work/unanswered.out")" 14
 
 inner early <<'TEXT'
 check "fine" true
@@ -118,6 +122,11 @@ finish
 TEXT
 is "a failed command ends the scenario" "$inner_status" 1
 check "the output shows its position" grep -qE '^Bail out! .*early.sh:3: ls /nowhere' "$work/early.out"
+
+inner nested <<<'in_host - false'
+check "also if it is inside a function" grep -F '(from nested.sh:2)' "$work/nested.out"
+inner unfinished <<<'check "fine" true'
+check "a missing last line is named" grep "^Bail out! .*'finish'" "$work/unfinished.out"
 
 inner crash <<'TEXT'
 start router false
@@ -167,12 +176,14 @@ stop_stream h1 ann 10.77.1.1
 wait_crossed
 stop bob
 is "all arrive" "$(report bob ".received == $sent and .received >= 50")" true
+is "misspelt" "$(dropped hold_ful)" 0
 start_stream h1 ann 10.77.1.1 ann --rate 200
 kill9 ann
 stop_stream h1 ann 10.77.1.1
 TEXT
 check "a stream flows until it is stopped, and is counted" grep -x 'ok 1 - all arrive' "$work/stream.out"
-check "one that has ended early is noticed" grep '^Bail out! .*ended before it was stopped' "$work/stream.out"
+check "an unknown drop reason does not count as 0" grep -x 'not ok 2 - misspelt' "$work/stream.out"
+check "a stream that has ended early is noticed" grep '^Bail out! .*ended before it was stopped' "$work/stream.out"
 
 rm -rf "$inner_build"
 finish

@@ -11,6 +11,7 @@
 #   send_as h1 alice 10.77.1.1 bob --count 100
 #   collect bob
 #   is "delivered" "$(report bob .received)" 100
+#   finish
 
 # shellcheck source=tests/support/netns.sh
 . "$(dirname "${BASH_SOURCE[0]}")/../support/netns.sh"
@@ -272,7 +273,10 @@ accounted() { [ "$(unaccounted_of "${1:-r}")" = 0 ]; }
 # counted FIELD: prints the sum of a counter over all ports.
 counted() { get "[.ports[].counters.$1] | add" stats; }
 # dropped REASON: prints the number of messages dropped for this reason on all ports.
-dropped() { get "[.ports[].drops[] | select(.reason == \"$1\") | .count] | add // 0" drops; }
+dropped() {
+  grep -qF "\"$1\"," "$source_root/include/sluice/link/drop_reason.hpp" || return "$no_answer"
+  get "[.ports[].drops[] | select(.reason == \"$1\") | .count] | add // 0" drops
+}
 # metric NAME[{LABELS}]: prints its values, in the order of their labels. The router must listen at 127.0.0.1:9464.
 metric() {
   curl -sf -m 60 http://127.0.0.1:9464/metrics | sort |

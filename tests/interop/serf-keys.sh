@@ -23,7 +23,8 @@ check "the error contains the remedy" grep -q 'sluice cluster init' "$work/refus
 mkdir -p "$work/r1/state" "$work/r2/state" "$work/r3/state"
 "$sluice" cluster init --keys-file "$work/r1/state/cluster.keys" >"$work/init.log"
 is "only the owner can read the keys" "$(stat -c %a "$work/r1/state/cluster.keys")" 600
-check "a second init does not replace them" not "$sluice" cluster init --keys-file "$work/r1/state/cluster.keys"
+init_is_refused() { not "$sluice" cluster init "$@" >"$work/said" 2>&1 && grep 'already exists' "$work/said"; }
+check "a second init does not replace them" init_is_refused --keys-file "$work/r1/state/cluster.keys"
 old=$(keys_of r1)
 
 write_router r1 1

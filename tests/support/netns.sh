@@ -74,6 +74,9 @@ ip link set dev lo up
 
 note() { printf '%s\n' "$*" | sed 's/^/# /'; }
 
+# Prints the line of the scenario's own file that is being run.
+scenario_line() { echo "${0##*/}:${BASH_LINENO[-2]}"; }
+
 bail() {
   failed_at=${failed_at:-$*}
   exit 1
@@ -84,6 +87,7 @@ leave() {
   local status=$? name log kept
   trap - EXIT ERR INT TERM
   set +e
+  [ "$status" -ne 0 ] || failed_at="because its last line is not 'finish'"
   [ "$finished" = yes ] || echo "Bail out! $scenario ended before its end (status $status) ${failed_at:-}"
   if [ "$failures" -gt 0 ] || [ "$finished" != yes ]; then
     for log in "$work"/*.log; do
@@ -103,7 +107,7 @@ leave() {
   exit 1
 }
 trap leave EXIT
-trap 'failed_at="at ${BASH_SOURCE[0]##*/}:$LINENO: $BASH_COMMAND"' ERR
+trap 'failed_at="at ${BASH_SOURCE[0]##*/}:$LINENO: $BASH_COMMAND${FUNCNAME:+ (from $(scenario_line))}"' ERR
 # The first process of a namespace ignores signals that it does not handle.
 trap 'failed_at="by a signal"; exit 1' INT TERM
 
@@ -250,6 +254,8 @@ not() {
   case $* in
     grep\ *\ /proc/[0-9]*) ;; # These files vanish with their process.
     grep\ * | pgrep\ * | test\ * | logged\ *) [ "$not_status" -le 1 ] || not_status=$no_answer ;;
+    in_host\ *) command -v "$3" >/dev/null || not_status=$no_answer ;;
+    alive\ *) [ -n "${pid_of[$2]:-}" ] || [ -e "$work/$2.log" ] || not_status=$no_answer ;;
   esac
   if [ "$not_status" -ge "$no_answer" ]; then
     echo "no answer from: $*" >&2
@@ -331,6 +337,7 @@ verdict() {
     echo "ok $checks - $text"
   else
     echo "not ok $checks - $text"
+    note "at $(scenario_line)"
     failures=$((failures + 1))
   fi
 }
@@ -343,8 +350,9 @@ check() {
   if "$@" >"$work/.check" 2>&1; then
     verdict yes "$text"
   else
+    local status=$?
     verdict no "$text"
-    note "failed: $*"
+    note "failed with status $status: ${*@Q}"
     tail -n 20 "$work/.check" | sed 's/^/#   /'
   fi
 }
@@ -353,6 +361,7 @@ check() {
 # Two empty texts do not match if the last command substitution in the arguments has failed.
 is() {
   local substitution_status=$?
+  [ $# -ge 3 ] || bail "at $(scenario_line): usage: is TEXT GOT WANTED"
   if [ -z "$2$3" ] && [ "$substitution_status" -ne 0 ]; then
     verdict no "$1"
     note "the command failed with status $substitution_status"

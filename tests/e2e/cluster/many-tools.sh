@@ -100,7 +100,7 @@ start direct /usr/bin/python3 crm.py direct 500
 start web /usr/bin/python3 crm.py web 500
 start node node crm.mjs node 500
 for name in direct web node; do wait_for logged $name serving; done
-grep serving direct.log web.log node.log
+grep serving direct.log web.log node.log | sed 's/^/# /'
 all_serve "every replica serves every function to a caller at the other router"
 for path in mcp/crm mcp; do
   is "/$path has all tools" "$(/usr/bin/python3 mcp.py "${url_of[g2]}/$path" "$(sed -n 's/^pass: //p' caller.agent)")" \

@@ -127,6 +127,7 @@ check "so is a comment" shows .timeline "${markup}20"
 check "the history shows the change" shows tr tenants.two.rate 77
 view "agents?agent=$(jq -rn --arg text "$markup" '$text | @uri')"
 check "an error that cites markup is text" shows .failed "$markup"
+# lint: allow status: the next check looks for this call
 not in_host h1 "$sluice" ask "@$markup" --file "$work/shop.agent" --data x --wait 0.1 >"$work/out" 2>&1
 view "service?name=$(jq -rn --arg text "$markup" '$text | @uri')"
 check "so is a destination that a caller has made up" shows .calls "e2e/test/shop → $markup"

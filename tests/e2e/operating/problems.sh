@@ -78,7 +78,7 @@ ip -n h2 link set dev wire2 up
 options bob 10.77.1.1
 # The certificate lasts two days.
 set_clock $((44 * 3600))
-check "an agent is refused" not in_host h1 "$sluice" ping router/r "${given[@]}" --count 1
+check "an agent is refused" refused 'clocks .* differ' in_host h1 "$sluice" ping router/r "${given[@]}" --count 1
 mv "$work/gateway.key" "$work/good.key"
 expect "they go, and three others come, also without a reload" certificate_ends clock_stepped gateway_files_bad
 is "doctor names the missing key once" "$({ ask --json doctor || true; } |

@@ -79,7 +79,7 @@ ask config set tenants.one.rate 7M >"$work/out"
 ask config commit --confirm 5s >"$work/out"
 mount --bind -o ro r.yaml.history r.yaml.history
 check "the trial ends nevertheless" wait_for logged r-cp 'config_not_confirmed.*file_restored=false'
-check "with the earlier configuration" not gets 7000000 '.tenants[0].rate' config show
+check "with the earlier configuration" gets true '.tenants[0].rate < 7000000' config show
 check "and status says what is left to do" wait_for gets trial_overdue '.problems[].name' status
 umount r.yaml.history
 # lint: allow limit: the router waits between its attempts

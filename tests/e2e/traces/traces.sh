@@ -17,9 +17,9 @@ ln -s "$sdk/sluice-agent" "$mcp/@modelcontextprotocol" "$for_node/@opentelemetry
 cp "$here"/*.mjs "$work"
 export SPANS=$work/spans.jsonl PYTHONDONTWRITEBYTECODE=1
 if /usr/bin/python3 -c 'import opentelemetry.sdk.trace' 2>/dev/null; then
-  echo "Python uses the real OpenTelemetry SDK."
+  note "Python uses the real OpenTelemetry SDK."
 else
-  echo "Python uses a stand-in, because the OpenTelemetry SDK is not installed."
+  note "Python uses a stand-in, because the OpenTelemetry SDK is not installed."
   PYTHONPATH+=:$here/../../support/telemetry
 fi
 : >"$SPANS"
