@@ -36,6 +36,7 @@ class Test:
     name: str
     files: frozenset[str]  # its own sources, or its script
     targets: tuple[str, ...]
+    is_core: bool = False
 
 
 # A test, and the cases that are wanted of it, as "Suite.Case"; none stands for all.
@@ -54,7 +55,8 @@ def read_tests(build: pathlib.Path) -> list[Test]:
         paths = test_select.sources_of(program) + [build / word for word in test["cmd"]]
         own = {os.path.relpath(path, source_tree.ROOT) for path in paths} & source_tree.files()
         built = (os.path.relpath(name, build) for target in made_of for name in target["filename"])
-        tests.append(Test(suites[0], test["name"], frozenset(own), tuple(built)))
+        tests.append(Test(suites[0], test["name"], frozenset(own), tuple(built),
+                          "core" in test_select.suites_of(test)))
     return sorted(tests, key=lambda test: (SUITES.index(test.suite), test.name))
 
 
@@ -85,6 +87,10 @@ def add(choice: Choice, more: Choice) -> None:
 
 def plain(name: str) -> str:
     return name.replace("_", "-").lower()
+
+
+def is_scenario(path: str) -> bool:
+    return path.startswith("tests/e2e/") and path.endswith(".sh")
 
 
 def mirror_of(path: str) -> str:
@@ -152,6 +158,8 @@ class Finder:
             return self.of_test_files({path})
         is_cpp = path.endswith(source_tree.CPP)
         choice = self.including(path) if is_cpp else self.naming(path)
+        if not choice and is_scenario(path):
+            return {}
         if not (choice and is_cpp and path.startswith("tests/")):
             mirror = mirror_of(path)
             add(choice, self.below(mirror) or self.nearest(os.path.dirname(mirror)))
@@ -186,6 +194,8 @@ class Finder:
             return {named[0]: set()}
         if name.rstrip("/") in SUITES:
             return {test: set() for test in self.tests if test.suite == name.rstrip("/")}
+        if name == "core":
+            return {test: set() for test in self.tests if test.is_core}
         exact = [path for path in (os.path.relpath(os.path.realpath(name), source_tree.ROOT), os.path.normpath(name))
                  if path in self.paths]
         choice: Choice = {}
@@ -194,12 +204,14 @@ class Finder:
         return choice or self.of_cases(name)
 
     def complaint(self, name: str) -> str:
+        if any(map(is_scenario, self.paths_ending(name))):
+            return f"'{name}' has no row in tests/e2e/meson.build, or needs --suite nic or --suite conformance"
         if os.path.exists(name) or name in self.paths or self.paths_ending(name):
             return f"no unit test belongs to '{name}'; name a scenario that uses it (scripts/test --list e2e)"
         # In the form that the user has typed: a path, a file's name, or that without its ending.
         paths = [pathlib.PurePath(path) for path in self.paths if path.endswith(("pp", ".sh")) or "." not in path]
         alike = {str(path) if "/" in name else path.name if "." in name else path.stem for path in paths}
-        known = sorted(alike | {test.name for test in self.tests})
+        known = sorted(alike | {f"{test.suite}/{test.name}" if "/" in name else test.name for test in self.tests})
         near = [test.name for test in self.tests if plain(name) in plain(test.name)]
         near = list(dict.fromkeys(near + difflib.get_close_matches(name, known, n=5, cutoff=0.65)))[:6]
         hint = f"; did you mean {', '.join(near)}?" if near else "."

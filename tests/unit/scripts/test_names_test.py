@@ -53,6 +53,15 @@ class Names(unittest.TestCase):
     def test_a_suite_may_end_in_a_slash(self):
         self.assertEqual({test.suite for test in FINDER.find("e2e/")}, {"e2e"})
 
+    def test_core_is_the_suite_and_not_a_folder(self):
+        self.assertIn("e2e/forward", named(FINDER.find("core")))
+        self.assertNotIn("unit/membership", named(FINDER.find("core")))
+
+    def test_a_scenario_without_a_row_selects_no_other(self):
+        script = "tests/e2e/gateway/mcp-conformance"  # With its ending, this file would count as its user.
+        self.assertEqual(FINDER.find(script), {})
+        self.assertIn("meson.build", FINDER.complaint(script))
+
     def test_a_wrong_name_gets_suggestions(self):
         self.assertEqual(FINDER.find("metrcs"), {})
         self.assertIn("did you mean metrics", FINDER.complaint("metrcs"))
