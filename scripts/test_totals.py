@@ -52,6 +52,12 @@ def tap_details(output, case):
     return " (" + " ".join(re.sub("(?m)^#", "", found[1]).split())[:600] + ")" if found else ""
 
 
+def bail_details(output):
+    """Where a scenario ended early, and the preceding comments that say what it waited for, as one line."""
+    found = re.search(r"^(# waited .*\n(?:#.*\n){0,5})?Bail out! (.*)", output, re.M)
+    return " (" + " ".join(f"{found[2]} {found[1] or ''}".split()) + ")" if found else ""
+
+
 def count(directory, log_name, wanted=()):
     """(passed, failed, lines about failures) of the reports log_name.* in a directory."""
     programs = cases_by_program(directory / f"{log_name}.junit.xml")
@@ -77,6 +83,8 @@ def count(directory, log_name, wanted=()):
             failed += 1
             what = run["result"] if run["result"] != "OK" else "ran no case"
             messages.append(f"  {what}: {program} (status {run['returncode']})")
+        if run["result"] != "OK":
+            messages[-1] += bail_details(run.get("stdout", ""))
     return passed, failed + len(missing), messages + [f"  did not run: {name}" for name in sorted(missing)]
 
 
@@ -131,6 +139,11 @@ def self_test():
             wrong += 1
         if count(directory, "x", ["p", "renamed"])[1] != 1:
             print("test_totals.py --self-test: a test that did not run is not counted as failed")
+            wrong += 1
+        run.update(result="ERROR", stdout="# waited for x\nBail out! at p.sh:3\n# a log\n")
+        (directory / "x.json").write_text(json.dumps(run) + "\n", encoding="utf-8")
+        if not count(directory, "x")[2][0].endswith("(at p.sh:3 # waited for x)"):
+            print("test_totals.py --self-test: a scenario that ended early is not listed with its position")
             wrong += 1
     if tap_details("not ok 1 - a\n# got:    2\n# wanted: 3\nok 2 - b\n# c\n", "1 - a") != " (got: 2 wanted: 3)":
         print("test_totals.py --self-test: a failed check is not listed with what it got")
