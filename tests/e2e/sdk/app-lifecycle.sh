@@ -31,10 +31,17 @@ app.serve("word")(lambda: WORD)
 
 @app.serve("held")
 def held() -> str:
-    print("event: called")
+    print("event: called\n", end="")  # One write, because the main thread also prints.
     text = open("release").read()
-    print("event: returned")
+    print("event: returned\n", end="")
     return text
+END
+# A call and a signal can both arrive before the router has confirmed all capabilities.
+cat >starting.py <<'END'
+import asyncio, sluice
+from shop import app
+
+sluice.Agent.ready = lambda agent: asyncio.Event().wait()
 END
 cat >shop.mjs <<'END'
 import {readFile} from 'node:fs/promises';
@@ -65,12 +72,14 @@ check_lifespan() { # NAME COMMAND...
   echo finished >release
   stop "$1" 0
   is "$1: the lifespan ends after the last call" "$exit_status $(events "$1")" '0 opened called returned closed'
+  check "$1: the caller gets its reply" logged "$1-caller" finished
   check "$1: a missing credentials file is an error" not to_log "$1-failed" "${@:2}" --file=absent
   is "$1: the lifespan also ends after that error" "$(events "$1-failed")" 'opened closed'
 }
 # shellcheck disable=SC2317  # check calls it.
 to_log() { "${@:2}" >"$work/$1.log" 2>&1; }
 check_lifespan python /usr/bin/python3 -m sluice run shop:app
+check_lifespan starting /usr/bin/python3 -m sluice run starting:app
 check_lifespan typescript node shop.mjs
 
 start reloading /usr/bin/python3 -m sluice run shop:app --reload

@@ -24,7 +24,7 @@ _SIGNALS = (signal.SIGTERM, signal.SIGINT)
 
 
 def _say(text: str) -> None:
-    print(f"sluice: {text}", file=sys.stderr, flush=True)
+    print(f"sluice: {text}\n", end="", file=sys.stderr, flush=True)  # One write keeps other threads out of the line.
 
 
 def _import(name: str) -> ModuleType:
@@ -100,8 +100,7 @@ async def _serve(app: App, reloader: Reloader | None) -> None:
         if reloader is not None:
             reloader.is_cancelled = True
         end()
-        if agent is not None:
-            _say("draining; a second signal exits immediately")
+        _say("draining; a second signal exits immediately")  # Calls can begin before the application is ready.
 
     async def end_after_change() -> None:
         if reloader is not None:
