@@ -83,7 +83,8 @@ class SchemaFilter {
 
   // Returns the new value, or an empty string if the keyword is removed.
   std::string filter_keyword(std::string_view keyword, Json value, bool is_nested) {
-    if (is_among(keyword, {"items", "additionalProperties"})) return filter(value, true);
+    if (is_among(keyword, {"items", "additionalProperties", "propertyNames"}))
+      return filter(value, true);
     if (is_among(keyword, {"anyOf", "allOf"})) {
       std::vector<std::string> schemas;
       for (const Json one : elements_of(value))
