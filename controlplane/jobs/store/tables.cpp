@@ -169,6 +169,9 @@ void add_statements(std::span<const RowChange> changes, std::vector<Sql::Stateme
       add_change(changes.front(), groups);
     for (auto& group : groups)
       std::ranges::move(group, std::back_inserter(statements));
+    // The next change concerns one of these jobs again, so it must not join their bulk statement.
+    // PostgreSQL would apply only one of two updates to a row, and may choose either.
+    if (!changes.empty()) statements.back().bulk_text = nullptr;
   }
 }
 

@@ -1,3 +1,7 @@
+#include <set>
+
+#include "controlplane/jobs/store/postgres_bulk.hpp"
+#include "controlplane/jobs/store/tables.hpp"
 #include "tests/unit/controlplane/jobs/fixture.hpp"
 
 namespace sluice::jobs::simulated {
@@ -237,6 +241,25 @@ TEST_F(Jobs, ABatchKeepsItsJobsApartAndTheChangesOfEachJobInOrder) {
   for (std::size_t i = 0; i < answers.size(); ++i)
     EXPECT_EQ(answers[i]->bytes, std::string(i, '\0'));
   EXPECT_EQ(sql("SELECT count(*) FROM sluice_data"), 300);
+}
+
+TEST(JobTables, NoBulkStatementChangesARowTwice) {
+  const std::vector<RowChange> kinds{
+      {RowChange::kUpdate, {.header = {.seq = 1}}},
+      {RowChange::kUpdate, {.header = {.seq = 2}}},
+      {RowChange::kUpdate, {.header = {.seq = 1}, .parts = {.data = "checkpoint"}}},
+      {RowChange::kStorePauses, {.header = {}, .parts = {.data = "pauses"}}}};
+  for (std::size_t order = 0; order < 256; ++order) {
+    const std::vector changes{kinds[order % 4], kinds[order / 4 % 4], kinds[order / 16 % 4],
+                              kinds[order / 64]};
+    std::vector<Sql::Statement> statements;
+    add_statements(changes, statements);
+    for (const Bulk bulk : bulks_of(statements)) {
+      std::set<Sql::Value> rows;
+      for (const Sql::Statement& statement : bulk)
+        ASSERT_TRUE(rows.insert(statement.values[0]).second) << "order " << order;
+    }
+  }
 }
 
 }  // namespace
