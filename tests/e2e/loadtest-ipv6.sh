@@ -49,6 +49,7 @@ is "all of them took the general path" "$(($(of_in .counters.general) - general)
 is "the share is that of the counters" \
   "$(of_in '.general_share * .counters.messages - .counters.general | fabs < 1')" true
 check "the table shows it" grep -qE '^in .* [0-9.]+ %$' <(ask stats)
+is "a full ring is not a transmit error" "$(get '[.ports[].losses.tx_errors] | add' stats)" 0
 is "look-ups read the table directly" "$(get .dataplane.lookups status)" direct
 
 check "every message is accounted for" wait_for accounted

@@ -48,8 +48,8 @@ bool update_counters(std::uint16_t dpdk_port, std::string_view driver, DriverCou
   if (const int code = ::rte_eth_stats_get(dpdk_port, &stats); code != 0) return code == -ENOTSUP;
   // net_vhost keeps its extended counters in the connection, which its peer can end at any time.
   if (driver != "net_vhost") update_extended(dpdk_port, counters.extended);
-  // net_tap counts every attempt to send a frame, although the worker keeps that frame.
-  if (driver == "net_tap") stats.oerrors = 0;
+  // These drivers count every attempt to send a frame, although the worker keeps that frame.
+  if (driver == "net_tap" || driver == "net_vhost") stats.oerrors = 0;
   counters.received = stats.ipackets;
   counters.sent = stats.opackets;
   counters.losses = {.frames = stats.imissed + stats.ierrors,
