@@ -34,7 +34,11 @@ start_guest -append 'console=ttyS0 quiet intel_iommu=off panic=-1' \
 check "without the drop-in, the dataplane names the remedy" \
   refused 'CAP_SYS_ADMIN is missing.*sluice setup --drop-ins' guest 'plain-unit sluice-dataplane --config /etc/r.yaml'
 guest 'sluice setup --drop-ins --config /etc/r.yaml' >"$work/out"
-is "setup writes that drop-in, and no other" "$(guest 'cat /etc/systemd/system/*/*.conf')" "$(<"$work/drop-in")"
+is "setup writes that drop-in for the dataplane" "$(guest 'cat /etc/systemd/system/sluice-dataplane.*/*.conf')" \
+  "$(<"$work/drop-in")"
+is "the only other one waits for the store's directory" \
+  "$(guest 'ls -1 /etc/systemd/system/*/*.conf | grep -v /sluice-dataplane')" \
+  /etc/systemd/system/sluice-controlplane.service.d/sluice-store.conf
 start_program dp 'wider-unit sluice-dataplane' event=started
 start_program cp sluice-controlplane event=link_ready
 plug 1
