@@ -55,7 +55,7 @@ make_certificate
   cp gateway.key good.key
   openssl x509 -in good.crt -outform der -out der.crt
   openssl pkcs12 -export -in good.crt -inkey good.key -passout pass: -out pfx.crt
-  openssl x509 -in good.crt -signkey good.key -days -1 -out expired.crt
+  expired_certificate good.crt good.key >expired.crt
   openssl req -x509 -key good.key -subj /CN=a.example -addext subjectAltName=DNS:a.example -out foreign.crt
   openssl pkey -in good.key -aes256 -passout pass:secret -out locked.key
   openssl req -x509 -newkey ed25519 -nodes -subj /CN=authority -keyout other.key -out other.crt

@@ -43,6 +43,12 @@ make_certificate() {
     -keyout "$work/gateway.key" -out "$work/gateway.crt" 2>/dev/null
   export CURL_CA_BUNDLE=$work/gateway.crt NODE_EXTRA_CA_CERTS=$work/gateway.crt SSL_CERT_FILE=$work/gateway.crt
 }
+# expired_certificate CERTIFICATE KEY: prints a self-signed copy that expired yesterday. The scenario needs clock_shift.
+expired_certificate() {
+  echo $((-2 * 86400)) >"$work/two-days-ago"
+  LD_PRELOAD=$build/tests/support/libclock_shift.so SLUICE_CLOCK_SHIFT=$work/two-days-ago \
+    openssl x509 -in "$1" -signkey "$2" -days 1
+}
 # Requests of a scenario stay in its namespaces.
 unset http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
 

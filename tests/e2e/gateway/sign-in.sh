@@ -89,8 +89,10 @@ is "the server learns the user" "$(call "$ann") $(jq -r '.result.content[0].text
 id_token=$(SCOPE='openid fleet' token_of ann id_token)
 is "an ID token is refused" "$(call "$id_token") $(jq -r '.detail[:8]' answer)" '401 audience'
 check "and --check-token says why" tells "^audience +FAILS aud is '.*', not '$url'" <<<"$id_token"
-call "$ann$(head -c 1000000 /dev/zero | tr '\0' a)" >/dev/null 2>&1 || true
-is "so is a token of 1 MB" "$(refusals g long_headers)" 1
+# Newer versions of curl do not send such a long header. The gateway may close the connection before its end.
+(printf 'POST /mcp/desk HTTP/1.1\r\nHost: 127.0.0.1:7680\r\nAuthorization: Bearer %s%01000000d\r\n\r\n' "$ann" 0 \
+  >/dev/tcp/127.0.0.1/7680) 2>/dev/null || true
+becomes "so is a token of 1 MB" 1 refusals g long_headers
 call "$(token_of $'a"b\nevent=call user=ann')" >/dev/null
 check "a user's name stays text" wait_for has_lines 1 'user="a\\"b\\nevent=call user=ann" client=.* result=denied'
 is "the client for Python takes a token" "$(SLUICE_PASS=$ann /usr/bin/python3 -B -c "import sluice.sync

@@ -97,7 +97,7 @@ cp "$work/gateway.crt" "$work/good.crt"
 (
   cd "$work"
   openssl req -x509 -newkey ed25519 -nodes -subj /CN=issuer -keyout issuer.key -out new.crt
-  openssl x509 -in new.crt -signkey issuer.key -days -1 -out issuer.crt
+  expired_certificate new.crt issuer.key >issuer.crt
   openssl x509 -in good.crt -CA issuer.crt -CAkey issuer.key -days 90 -ext subjectAltName |
     cat - issuer.crt >gateway.crt
 ) 2>"$work/out"
