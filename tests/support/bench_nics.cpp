@@ -111,6 +111,18 @@ int rte_eth_dev_get_port_by_name(const char* name, std::uint16_t* port) {
   return REAL(rte_eth_dev_get_port_by_name)(real.c_str(), port);
 }
 
+// The router's ports stand for physical NICs, so they hide the name and the counters of net_vhost.
+int rte_eth_dev_info_get(std::uint16_t port, rte_eth_dev_info* info) {
+  const int code = REAL(rte_eth_dev_info_get)(port, info);
+  if (code == 0 && std::string_view(info->driver_name) == "net_vhost")
+    info->driver_name = "net_bench";
+  return code;
+}
+
+int rte_eth_xstats_get_names(std::uint16_t port, rte_eth_xstat_name* names, unsigned size) {
+  return is_generator ? REAL(rte_eth_xstats_get_names)(port, names, size) : 0;
+}
+
 int rte_eth_dev_start(std::uint16_t port) {
   rte_eth_dev_info info{};
   if (REAL(rte_eth_dev_info_get)(port, &info) != 0) return -ENODEV;
@@ -136,6 +148,6 @@ int rte_eth_link_get_nowait(std::uint16_t port, rte_eth_link* link) {
 int rte_eth_stats_get(std::uint16_t port, rte_eth_stats* stats) {
   const int code = REAL(rte_eth_stats_get)(port, stats);
   stats->imissed += devices.at(port).missed;
-  stats->oerrors += devices.at(port).unsent;
+  stats->oerrors = devices.at(port).unsent;
   return code;
 }
