@@ -84,7 +84,7 @@ LOST_STATUS = re.compile("|".join([
     rf'-z "{SUBSTITUTION}',
     rf"""{SUBSTITUTION}.*\)" ==? (''|"")""",
     rf'\bnot grep .*((?<!f) <\(|<<<"{SUBSTITUTION})',
-    r'\bnot (ask(_of)?|gets|(in_host \S+ )?"\$sluice") (?!.*2>&1 && grep)',
+    r'\bnot (ask(_of)?|gets|configure|says|on \S+ (?!test |grep )\S+|(in_host \S+ )?"\$(sluice|\w+plane)") ',
     r"""\bprints (''|"") metric """,
 ]))
 CPP = (".cpp", ".hpp")
@@ -264,6 +264,9 @@ CASES = [
     ("tests/e2e/a.sh", 'check "gone" not ask agent show a\n', "status"),
     ("tests/e2e/a.sh", 'check "other" not gets 1 .a status\n', "status"),
     ("tests/e2e/a.sh", 'check "denied" not in_host h1 "$sluice" ping a\n', "status"),
+    ("tests/e2e/a.sh", 'check "waits" not configure commit\n', "status"),
+    ("tests/e2e/a.sh", 'check "second" not "$dataplane" --config a\n', "status"),
+    ("tests/interop/a.sh", 'check "in use" not on r1 cluster keys remove a\n', "status"),
     ("tests/e2e/a.sh", 'check "none" prints "" metric a\n', "status"),
     ("tests/e2e/a.sh", 'check "none" not grep x <(drops)\n', "status"),
     ("tests/e2e/a.sh", 'check "none" not grep x <<<"$(drops)"\n', "status"),

@@ -113,13 +113,6 @@ stop joe
 is "a capability is reachable as soon as its agent is confirmed" "$(report joe .received)" 50
 
 # ---- Mistakes.
-refused() { # REASON WORD...
-  local reason=$1
-  shift
-  ask "$@" >"$work/out" 2>&1 && return 1
-  cat "$work/out"
-  grep -q "$reason" "$work/out"
-}
-check "an address for nearly all agents is refused" refused "without 'not'" capability add 'not beta'
-check "the reason names the missing part" refused "name is missing" capability explain 'gpu and'
+check "an address for nearly all agents is refused" exits_with 2 "without 'not'" ask capability add 'not beta'
+check "the reason names the missing part" exits_with 2 "name is missing" ask capability explain 'gpu and'
 finish

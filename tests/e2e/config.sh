@@ -26,7 +26,7 @@ $two}" "$static"
 start_router r 1 2
 as_loaded=$(ask --json config show)
 changes() { get '[.applied[].key] | sort | join(" ")' config reload && wait_applied; }
-refused() {
+reload_says() {
   local text=$1
   ! ask config reload >"$work/stdout" 2>"$work/stderr" || return 1
   cat "$work/stderr"
@@ -55,12 +55,12 @@ is "config check reports errors with line and column" \
   "$("$sluice" config check "$work/r.yaml" | sed 's/: .*//' | tr '\n' ' ')" \
   "$work/r.yaml:$((lines + 1)):16 $work/r.yaml:$((lines + 2)):1 "
 check "a reload of this file is refused with line and column" \
-  refused "$work/r.yaml:$((lines + 2)):1: nonsense: unknown key"
+  reload_says "$work/r.yaml:$((lines + 2)):1: nonsense: unknown key"
 is "the refused reload changes nothing" "$(ask --json config show)" "$as_loaded"
 printf 'ports: [\n' >"$work/r.yaml"
-check "a file that is not YAML is refused" refused "$work/r.yaml:"
+check "a file that is not YAML is refused" reload_says "$work/r.yaml:"
 mv "$work/r.yaml" "$work/away.yaml"
-check "a missing file is refused" refused "$work/r.yaml"
+check "a missing file is refused" reload_says "$work/r.yaml"
 check "the router still works" is_ready r
 
 # ---- Tenants.

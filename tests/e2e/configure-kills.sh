@@ -16,7 +16,7 @@ configure set tenants.one.rate 5
 check "a commit for an hour" configure commit --confirm 1h
 is "is in effect" "$(rate)" 5
 configure set hold.time-ms 7
-check "another one has to wait" not configure commit
+check "another one has to wait" refused 'has not been confirmed yet' ask config commit
 kill9 r-cp
 start_controlplane r
 is "a new control plane still uses it" "$(rate)" 5

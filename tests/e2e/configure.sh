@@ -32,8 +32,7 @@ configure rollback
 configure set dataplane.workers 1000
 check "diff says that a core does not exist" configure diff
 check "with the reason" grep -qF 'this machine has no core 1000' "$work/said"
-check "a core that does not exist is refused" not configure commit
-check "with the reason" grep -qF 'this machine has no core 1000' "$work/said"
+check "a core that does not exist is refused" refused 'this machine has no core 1000' ask config commit
 check "nothing has changed" cmp "$work/before.yaml" "$work/r.yaml"
 sed 's/workers: .*/workers: [1000]/' "$work/before.yaml" >"$work/r.yaml"
 check "a check of the file refuses it, too" refused 'no core 1000' ask config check
@@ -46,8 +45,7 @@ configure discard
 # ---- By hand.
 configure set tenants.one.rate 6
 echo 'limits: {copies: 1024}  # by hand' >>"$work/r.yaml"
-check "a file that was edited meanwhile is noticed" not configure commit
-check "and the way out is named" grep -qF 'sluice config merge' "$work/said"
+check "a file that was edited meanwhile is noticed, with the remedy" refused 'sluice config merge' ask config commit
 configure merge
 check "then both changes are committed" configure commit
 is "the edited line is there" "$(tail -n 1 "$work/r.yaml")" 'limits: {copies: 1024}  # by hand'
@@ -64,7 +62,7 @@ check "a tenant is known by its name" ask agent list --tenant one --limit 1
 
 # ---- A commit that restarts both processes, which somebody starts again, as systemd does.
 configure set hold.time-ms 8
-check "without systemd, --restart is refused" not configure commit --restart
+check "without systemd, --restart is refused" refused 'works only if systemd' ask config commit --restart
 configure discard
 ask --json agent list | { sleep 1 && cat >"$work/out"; }
 # lint: allow limit: the time of the stop is the subject

@@ -140,8 +140,8 @@ began_ms=$(now_ms)
 ask config reload >"$work/out"
 check "the dataplane logs that the table is full" wait_for logged r-dp 'event=table_full'
 check "the control plane logs it with the remedy" wait_for logged r-cp 'event=table_full .*raise dataplane.routes'
-refused() { [ "$(get .dataplane.tables.commands_refused status)" -gt 0 ]; }
-check "refused commands are counted" wait_for refused
+has_refused() { [ "$(get .dataplane.tables.commands_refused status)" -gt 0 ]; }
+check "refused commands are counted" wait_for has_refused
 lines=$(grep -c 'event=table_full' "$work/r-dp.log")
 check "the dataplane logs a refusal only once in 10 s" test "$lines" -le $((2 + ($(now_ms) - began_ms) / 10000))
 : >"$work/bob.log"

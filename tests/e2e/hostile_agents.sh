@@ -22,18 +22,12 @@ is "no other agent received the pings" "$(report evil .received)" 0
 check "the router still answers when that agent has left" ping_as h2 pinger 10.77.2.1 router/r --count 2 --timeout 60
 
 # ---- Addresses that no agent or peer can have.
-# refused WHY COMMAND...: succeeds if the command fails and its output contains WHY.
-refused() {
-  local why=$1
-  shift
-  not ask "$@" >"$work/said" 2>&1 && grep -q "$why" "$work/said"
-}
 for address in '10.77.1.1:9 own' '10.77.1.255:9 broadcast' '255.255.255.255:9 broadcast' '127.0.0.1:9 loopback' \
   '224.0.0.9:9 multicast' '0.0.0.0:9 unspecified' '[fd77:1::1]:9 own' '[ff02::9]:9 multicast'; do
   check "no agent is added at ${address% *}" \
-    refused "${address#* }" agent add "$(agent none)" "${address% *}" --tenant 1
+    refused "${address#* }" ask agent add "$(agent none)" "${address% *}" --tenant 1
 done
-check "no peer is added at the router's own address" refused own peer add mirror 10.77.1.1
+check "no peer is added at the router's own address" refused own ask peer add mirror 10.77.1.1
 check "the broadcast address of an unknown network is accepted" \
   ask agent add "$(agent far)" 192.0.2.255:9 --tenant 1
 ask agent delete "$(agent far)" >"$work/out"

@@ -44,8 +44,7 @@ stop frank
 # ---- What the dataplane refuses.
 before=$(cksum <"$work/r.yaml")
 configure add ports.p4 device=net_af_packet4,iface=nowhere
-check "a device that does not exist is refused" not configure commit
-check "with the reason" grep -qF 'no interface nowhere' "$work/said"
+check "a device that does not exist is refused" refused 'no interface nowhere' ask config commit
 is "the file is as before" "$(cksum <"$work/r.yaml")" "$before"
 is "and so are the ports" "$(ports)" "p1 p2 p3"
 configure discard

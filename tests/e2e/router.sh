@@ -302,17 +302,6 @@ no_leak() {
   echo "$now buffers free, $1 before"
   [ "$now" -ge $(($1 - ${2:-64})) ]
 }
-# refused TEXT COMMAND...: succeeds if the command exits with status 1 and its output contains TEXT (an extended regular
-# expression). A program, but not a function, is limited to 60 seconds.
-refused() {
-  local text=$1 status=0
-  shift
-  [ "$(type -t "$1")" = function ] || set -- timeout 60 "$@"
-  "$@" >"$work/said" 2>&1 || status=$?
-  cat "$work/said"
-  echo "status $status; text wanted: $text"
-  [ "$status" -eq 1 ] && grep -qE -- "$text" "$work/said"
-}
 # start_pair R S: starts two routers with one host each, h1 at the first and h2 at the second.
 start_pair() {
   start_dataplane "$1"

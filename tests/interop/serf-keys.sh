@@ -16,15 +16,14 @@ place s1 11
 place x 20
 
 write_router x 20
-refused() { ! "$controlplane" --config "$work/x.yaml" >"$work/refused.log" 2>&1; }
-check "without keys a router does not start" refused
-check "the error contains the remedy" grep -q 'sluice cluster init' "$work/refused.log"
+check "without keys a router does not start, and names the remedy" \
+  refused 'sluice cluster init' "$controlplane" --config "$work/x.yaml"
 
 mkdir -p "$work/r1/state" "$work/r2/state" "$work/r3/state"
 "$sluice" cluster init --keys-file "$work/r1/state/cluster.keys" >"$work/init.log"
 is "only the owner can read the keys" "$(stat -c %a "$work/r1/state/cluster.keys")" 600
-init_is_refused() { not "$sluice" cluster init "$@" >"$work/said" 2>&1 && grep 'already exists' "$work/said"; }
-check "a second init does not replace them" init_is_refused --keys-file "$work/r1/state/cluster.keys"
+check "a second init does not replace them" \
+  refused 'already exists' "$sluice" cluster init --keys-file "$work/r1/state/cluster.keys"
 old=$(keys_of r1)
 
 write_router r1 1
@@ -65,11 +64,12 @@ second=$(fingerprints r1 'true' | grep -v "$first")
 poll 5 key_known r2 "$second" 3 || ordered add "$second" key_known r2 "$second" 3
 check "a new key reaches all routers" key_known r2 "$second" 3
 new=$(keys_of r1 | grep -v "$old")
-check "it is not used while a member may lack it" not on r1 cluster keys use "$second"
+check "it is not used while a member may lack it" refused 'do not report their keys' on r1 cluster keys use "$second"
 serf_key install "$new" s1
 check "serf accepts the new key" wait_for grep -qF "$new" "$work/keyring.json"
 check "all routers use the new key" ordered use "$second" key_used r3 "$second" 3
-check "the key in use cannot be removed" not on r1 cluster keys remove "$second" --others-done
+check "the key in use cannot be removed" \
+  refused 'switch to another key' on r1 cluster keys remove "$second" --others-done
 serf_key use "$new" s1
 check "the old key is removed from all routers" ordered remove "$first" key_gone "$first" r1 r2 r3
 is "the old key is removed from the files" "$(keys_of r2)" "$new"

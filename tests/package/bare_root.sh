@@ -173,7 +173,7 @@ is "which stops that list" "$(on router systemctl is-active sluice-agent@mcp)" i
 # ---- A card that is missing at the boot is looked for until it is there.
 looked_twice() { [ "$(on router journalctl --unit sluice-machine | grep -c 'is no longer at')" -ge 2 ]; }
 echo 'card ffff:ff:1f.7 eth9 e1000e 8086:10d3 02:00:00:00:00:09' >"$roots/router/etc/sluice/taken"
-check "a missing card fails its unit" not on router systemctl start sluice-machine
+check "a missing card fails its unit" refused 'sluice-machine.service failed' on router systemctl start sluice-machine
 check "the timer tries again" wait_for 60 looked_twice
 : >"$roots/router/etc/sluice/taken"
 check "until nothing is missing" wait_for 60 on router systemctl is-active sluice-machine

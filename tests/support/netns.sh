@@ -328,6 +328,19 @@ mentions() {
   grep -E -- "$1" <<<"$printed" || return $(($? == 1 ? 1 : no_answer))
 }
 
+# exits_with STATUS TEXT COMMAND...: succeeds if the command has this status and its output contains TEXT (an extended
+# regular expression). A program, but not a function, is limited to 60 seconds.
+exits_with() {
+  local wanted_status=$1 text=$2 status=0
+  shift 2
+  [ "$(type -t "$1")" = function ] || set -- timeout 60 "$@"
+  "$@" >"$work/said" 2>&1 || status=$?
+  cat "$work/said"
+  echo "status $status; text wanted: $text"
+  [ "$status" -eq "$wanted_status" ] && grep -qE -- "$text" "$work/said"
+}
+refused() { exits_with 1 "$@"; }
+
 # ---- Verdicts.
 
 verdict() {

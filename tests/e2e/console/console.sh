@@ -115,7 +115,7 @@ view 'fleet?port=core'
 check "a port shows all that the command knows" shows .facts 192.0.2.1/24 'Source guard'
 
 # ---- Markup.
-rejects_markup() { not ask "$@" >"$work/said" 2>&1 && grep -E "<b>' is not (valid|allowed)" "$work/said"; }
+rejects_markup() { exits_with 2 "<b>' is not (valid|allowed)" ask "$@"; }
 check "an agent's name cannot have markup" rejects_markup agent add 'a/b/c/<b>' 10.77.1.9:1 --tenant 1
 check "nor a router's" rejects_markup config set router.name '<b>'
 view tenants

@@ -88,15 +88,15 @@ limited() { (
   exec "$@"
 ); }
 truncate -s 3G huge
-refused() { check "3 GiB are refused: ${*:2}" says "$1" limited "$sluice" --socket /run/r/api.sock "${@:2}"; }
-refused 'limit is 2 GiB' agent add --from huge
-refused 'limit is 2 GiB' selector import huge
-refused 'limit is 16 MiB' config apply - <huge
-refused 'limit is 16 MiB' ask a/b/c/1 --file plain.agent --data @huge
-refused 'limit is 1 MiB' ask a/b/c/1 --file huge --data x
-refused 'not a capture' rule test --pcap huge shared.yaml
+too_big() { check "3 GiB are refused: ${*:2}" says "$1" limited "$sluice" --socket /run/r/api.sock "${@:2}"; }
+too_big 'limit is 2 GiB' agent add --from huge
+too_big 'limit is 2 GiB' selector import huge
+too_big 'limit is 16 MiB' config apply - <huge
+too_big 'limit is 16 MiB' ask a/b/c/1 --file plain.agent --data @huge
+too_big 'limit is 1 MiB' ask a/b/c/1 --file huge --data x
+too_big 'not a capture' rule test --pcap huge shared.yaml
 echo 'agents-file: huge' >>shared.yaml
-refused 'line 1 has a zero byte' config check shared.yaml
+too_big 'line 1 has a zero byte' config check shared.yaml
 check "and by the load test" says 'not a capture' limited "${loads[@]}" huge
 check "a pipe without an end is given up" says 'is not a table of agents; line 1' ask agent add --from - < <(yes)
 finish

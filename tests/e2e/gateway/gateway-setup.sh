@@ -48,8 +48,8 @@ stop stranger
 
 check "a limit is set by command" says 'systemctl reload' gateway set limits.agents=5 origins=https://a.example
 is "and shown" "$(get '."limits.agents" + " " + .url' gateway show)" '5 http://127.0.0.1:7680'
-check "an address without TLS is refused" not says . gateway set listen=0.0.0.0:443
-check "with the reason" grep -q 'passes would be sent in plaintext' "$work/said"
+check "an address without TLS is refused" \
+  refused 'passes would be sent in plaintext' "$sluice" gateway set listen=0.0.0.0:443
 check "a key gets its default again" says 'systemctl reload' gateway unset limits.agents
 stop echo
 check "--undo stops the gateway" says '^stop the gateway' setup --undo

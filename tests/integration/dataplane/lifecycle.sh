@@ -64,9 +64,9 @@ check "the port ignores untagged frames" not arp_in 0
 check "the port ignores frames of another VLAN" not arp_in 8
 is "the host interface has the configured MTU" "$(cat /sys/class/net/sl-p1/mtu)" 1400
 
-check "a second dataplane is refused" not "$dataplane" --config "$work/router.yaml"
+check "a second dataplane is refused" refused 'another dataplane' "$dataplane" --config "$work/router.yaml"
 check "--check reports the first one" \
-  bash -c "! '$dataplane' --config '$work/router.yaml' --check | grep -q 'PASS  single'"
+  refused 'FAIL +single' "$dataplane" --config "$work/router.yaml" --check
 
 # Uses at most a tenth of a core in all threads.
 idles() {

@@ -23,8 +23,8 @@ ports:
 YAML
 }
 
-# refused NAME REASON REMEDY: the output must contain the reason and the remedy.
-refused() {
+# start_fails NAME REASON REMEDY: the output must contain the reason and the remedy.
+start_fails() {
   local status=0
   timeout 60 "$dataplane" --config "$work/router.yaml" >"$work/out" 2>&1 || status=$?
   is "$1: status" "$status" 1
@@ -49,29 +49,29 @@ write_config '[1]' '' "$good"
 check "the unchanged configuration is accepted" "$dataplane" --config "$work/router.yaml" --check
 
 write_config '[63]' '' "$good"
-refused "no such core" "no core 63" "dataplane.workers"
+start_fails "no such core" "no core 63" "dataplane.workers"
 
 write_config '[1, 1]' '' "$good"
-refused "two workers on a core" "router.yaml:" "1"
+start_fails "two workers on a core" "router.yaml:" "1"
 
 write_config '[1]' '  manager-core: 1' "$good"
-refused "manager on a worker's core" "router.yaml:" "manager-core"
+start_fails "manager on a worker's core" "router.yaml:" "manager-core"
 
 write_config '[1]' '' 'net_magic0'
-refused "unknown driver" "net_magic0" "net_tap"
+start_fails "unknown driver" "net_magic0" "net_tap"
 
 write_config '[1]' '' '0000:ff:1f.7'
-refused "no such device" "no PCI device 0000:ff:1f.7" "dpdk-devbind.py"
+start_fails "no such device" "no PCI device 0000:ff:1f.7" "dpdk-devbind.py"
 
 write_config '[1]' '' 'net_af_packet0,iface=nowhere'
-refused "no such interface" "no interface nowhere" "ip link"
+start_fails "no such interface" "no interface nowhere" "ip link"
 
 ip link add name up0 type veth peer name up1
 ip address add 192.0.2.2/24 dev up0
 ip link set dev up0 up
 ip route add default via 192.0.2.1
 write_config '[1]' '' 'net_af_packet0,iface=up0'
-refused "interface of the default route" "up0 carries this machine's default route" "another device"
+start_fails "interface of the default route" "up0 carries this machine's default route" "another device"
 ip link delete up0
 
 huge_pages=on write_config '[1]' '' "$good"
@@ -79,27 +79,27 @@ if "$dataplane" --config "$work/router.yaml" --check >/dev/null; then
   note "this machine has huge pages, so the case without them is not tested"
 else
   huge_pages=on
-  refused "huge pages missing" "of huge pages needed on node 0" "nr_hugepages"
+  start_fails "huge pages missing" "of huge pages needed on node 0" "nr_hugepages"
   huge_pages=off
 fi
 
 write_config '[1]' '  eal-args: ["--file-prefix=x"]' "$good"
-refused "reserved DPDK argument" "--file-prefix=x cannot be set here" "router.run-dir"
+start_fails "reserved DPDK argument" "--file-prefix=x cannot be set here" "router.run-dir"
 
 echo x >/run/file
 run_dir=/run/file write_config '[1]' '' "$good"
-refused "run directory is a file" "/run/file is not a directory" "router.run-dir"
+start_fails "run directory is a file" "/run/file is not a directory" "router.run-dir"
 
 write_config '[1]' '' 'net_tap0,iface=a-name-that-is-far-too-long-for-linux'
-refused "interface name too long" "ports[0].device" "15"
+start_fails "interface name too long" "ports[0].device" "15"
 # Only the driver can check these device arguments. The message contains DPDK's error.
 write_config '[1]' '' 'net_tap0,mac=nonsense'
-refused "arguments refused by the driver" "port p0" "net_tap0"
+start_fails "arguments refused by the driver" "port p0" "net_tap0"
 
 write_config '[1]' '' "$good"
 mkdir "$work/without-tun"
 mount --bind "$work/without-tun" /dev/net
-refused "no tun device" "/dev/net/tun is missing" "modprobe tun"
+start_fails "no tun device" "/dev/net/tun is missing" "modprobe tun"
 umount /dev/net
 
 status=0
