@@ -136,6 +136,37 @@ finish
 TEXT
 is "a process that exits unexpectedly fails the scenario" "$inner_status" 1
 
+inner crashes <<'TEXT'
+ulimit -c 0
+start stopped bash -c 'trap "kill -SEGV $$" TERM; echo ready; while sleep 0.1; do :; done'
+wait_for logged stopped ready
+stop stopped
+for name in killed collected restarted; do start $name bash -c 'kill -ABRT $$'; done
+for name in killed restarted; do wait_for not alive $name; done
+kill9 killed
+collect collected
+start restarted sleep 600
+finish
+TEXT
+is "so does a crash, however the process is ended" \
+  "$(sed -n 's/^not ok . - \(.*\) does not crash/\1/p' "$work/crashes.out" | xargs)" \
+  'stopped (SIGSEGV) killed (SIGABRT) collected (SIGABRT) restarted (SIGABRT)'
+
+inner captured <<'TEXT'
+check "fine" true
+output=$(is "hidden" 1 2)
+finish
+TEXT
+check "a check also fails in a subshell" grep -x 'not ok 2 - in a subshell: hidden' "$work/captured.out"
+
+SLUICE_JOBS_DAEMON=$(command -v sleep) inner sanitized <<'TEXT'
+start jobs sleep 600
+wait_for grep -x sleep "/proc/${pid_of[jobs]}/comm"
+trap 'echo "# ended with $exit_status"' EXIT
+finish
+TEXT
+check "a sanitized program gets SIGTERM at the end" grep -x '# ended with 143' "$work/sanitized.out"
+
 inner empty <<'TEXT'
 finish
 TEXT

@@ -62,7 +62,6 @@ checks=0
 failures=0
 finished=no
 failed_at=
-# shellcheck disable=SC2034  # for scenarios
 exit_status=
 
 mount -t tmpfs -o size=1g,mode=755 tmpfs /run
@@ -70,6 +69,7 @@ mount -t tmpfs -o size=1g,mode=755 tmpfs /run
 mount -t sysfs sysfs /sys
 mkdir -p "$work" /run/netns
 mkfifo /run/.silence
+: >/run/.failures
 ip link set dev lo up
 
 note() { printf '%s\n' "$*" | sed 's/^/# /'; }
@@ -199,6 +199,7 @@ start_in() {
   local where=$1 name=$2
   shift 2
   ! alive "$name" || bail "start: $name is running already"
+  [ -z "${pid_of[$name]:-}" ] || reap "$name"
   if [ "$where" = - ]; then
     "$@" >>"$work/$name.log" 2>&1 </dev/null &
   else
@@ -211,6 +212,16 @@ start() { start_in - "$@"; }
 
 alive() { [ -n "${pid_of[$1]:-}" ] && kill -0 "${pid_of[$1]}" 2>/dev/null; }
 
+# reap NAME: sets $exit_status of a process that has ended. A crash fails the scenario, also during a shutdown.
+reap() {
+  exit_status=0
+  wait "${pid_of[$1]}" 2>/dev/null || exit_status=$?
+  unset "pid_of[$1]"
+  case $exit_status in
+    132 | 134 | 135 | 136 | 139) fail_at_finish "$1 does not crash (SIG$(kill -l "$exit_status"))" ;;
+  esac
+}
+
 # stop NAME [SIGNAL] [SECONDS]: ends it and leaves its status in $exit_status. Fails when it does not end in time;
 # it is killed then.
 stop() {
@@ -222,9 +233,7 @@ stop() {
     in_time=no
     kill -KILL "$pid" 2>/dev/null || true
   fi
-  # shellcheck disable=SC2034  # for scenarios
-  { exit_status=0; wait "$pid" 2>/dev/null || exit_status=$?; }
-  unset "pid_of[$name]"
+  reap "$name"
   if [ "$in_time" = no ]; then
     note "$name did not end within $seconds s of SIG$signal"
     return 1
@@ -232,12 +241,9 @@ stop() {
 }
 
 # collect NAME [SECONDS]: waits for the end of a process and sets $exit_status.
-# shellcheck disable=SC2034  # for scenarios
 collect() {
   wait_for "${2:-$patience_s}" not alive "$1"
-  exit_status=0
-  wait "${pid_of[$1]}" 2>/dev/null || exit_status=$?
-  unset "pid_of[$1]"
+  reap "$1"
 }
 
 # As a crash or the out-of-memory killer would.
@@ -343,6 +349,9 @@ refused() { exits_with 1 "$@"; }
 
 # ---- Verdicts.
 
+# fail_at_finish TEXT: for a failure where output may be captured, or where a subshell would lose the count.
+fail_at_finish() { echo "$1" >>/run/.failures; }
+
 verdict() {
   local good=$1 text=$2
   checks=$((checks + 1))
@@ -352,6 +361,7 @@ verdict() {
     echo "not ok $checks - $text"
     note "at $(scenario_line)"
     failures=$((failures + 1))
+    [ "$BASHPID" = "$$" ] || fail_at_finish "in a subshell: $text"
   fi
 }
 
@@ -399,8 +409,13 @@ becomes() { check "$1" wait_for prints "${@:2}"; }
 # The last line of every scenario. What was started and never stopped must still run: a crash nobody looked for is a
 # failure.
 finish() {
-  local name
+  local name text
   for name in "${!pid_of[@]}"; do check "$name still runs at the end" alive "$name"; done
+  # These variables name a sanitized program, which reports leaks only if it exits by itself.
+  for name in "${!pid_of[@]}"; do
+    [[ ! /proc/${pid_of[$name]}/exe -ef ${SLUICE_JOBS_DAEMON:-${SLUICE_GATEWAY:-}} ]] || stop "$name"
+  done
+  while read -r text; do verdict no "$text"; done </run/.failures
   [ "$checks" -gt 0 ] || bail "no check was made"
   echo "1..$checks"
   finished=yes
