@@ -65,7 +65,6 @@ report_totals() {
     printf '%s\n' "$passed $failed" "${failures[@]}" >"$1"
   else
     print_failures
-    [ "${SLUICE_MAY_SKIP:-}" = 1 ] || skipped=() # The last line of CI has a fixed form.
     say "$passed passed, $failed failed${skipped[0]:+, ${#skipped[@]} skipped}"
   fi
   [ "$failed" -eq 0 ] && [ "$passed" -gt 0 ]

@@ -7,7 +7,6 @@ import dataclasses
 import datetime
 import decimal
 import enum
-import importlib.util
 import json
 import os
 import pathlib
@@ -58,7 +57,6 @@ class PayloadTest(unittest.TestCase):
         for payload in object(), line, {"a": b"bytes"}, {(1, 2): 3}, pathlib.Path("a"):
             self.assertRaises(TypeError, sluice.testing.message, payload)
 
-    @unittest.skipUnless(importlib.util.find_spec("pydantic"), "needs Pydantic")
     def test_a_model_can_be_rebuilt_from_its_payload(self):
         import pydantic
 
@@ -210,7 +208,6 @@ class InterruptTest(WithRouter, unittest.TestCase):
 
 
 class GeventTest(WithRouter, unittest.TestCase):
-    @unittest.skipUnless(importlib.util.find_spec("gevent"), "needs gevent")
     def test_calls_overlap_and_keep_their_errors(self):
         output = subprocess.check_output([sys.executable, "-B", "-c", UNDER_GEVENT, self.address], text=True,
                                          cwd=f"{SOURCE}/include/sdk/python", timeout=100)
