@@ -11,7 +11,6 @@ class Expected:
     check: str
     reason: str
     output: str = ""
-    limit_s: int = 0
     old_sdks: bool | None = None
 
 
@@ -38,6 +37,10 @@ def failures_in(tap: str) -> list[Failure]:
     if len(parts) == 1 or not re.search(rf"^1\.\.{len(parts) - 1}$", tap, re.MULTILINE):
         failures.append(Failure(f"stops after check {len(parts) - 1}", parts[-1]))
     return failures
+
+
+def has_lost_a_process(tap: str) -> bool:
+    return any(failure.check.endswith(" still runs at the end") for failure in failures_in(tap))
 
 
 def surprises(tap: str, expected: list[Expected]) -> list[str]:

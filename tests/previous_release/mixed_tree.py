@@ -16,9 +16,11 @@ SDKS = ("include/", "dataplane/bridges/")
 LIBRARY = "include/sdk/core/libsluice-agent.so.0"
 # The source and the program for each name in the release's table of scenarios.
 CXX_AGENTS = {
+    "agent_burst": ("tests/unit/include/sdk/burst.cpp", "tests/unit/include/sdk/agent-burst"),
     "contract_in_cxx": ("tests/e2e/contract/ways/in_cxx.cpp", "tests/e2e/contract-in-cxx"),
     "echo_agent": ("include/sdk/examples/echo.cpp", "tests/unit/include/sdk/echo-agent"),
     "replica_agent": ("tests/unit/include/sdk/replica.cpp", "tests/unit/include/sdk/replica-agent"),
+    "slow_agent": ("tests/unit/include/sdk/slow.cpp", "tests/unit/include/sdk/slow-agent"),
 }
 # Files that meson creates when it configures a build, so that no test lists them.
 CONFIGURED = ("controlplane/cli/console-pages", "meson-info/intro-buildoptions.json", "dataplane/bridges/sluice-*",

@@ -1,7 +1,8 @@
 """Runs the previous release's scenarios against a build, and compares their results with differences.toml.
 
 Fails if a check fails that is not listed there, or if a listed difference no longer occurs. The old scenarios have
-short time limits, so a scenario with an unexpected result runs once more, alone."""
+short time limits, so a scenario with an unexpected result runs once more, alone, unless a process has
+died in it."""
 
 import argparse
 import concurrent.futures
@@ -15,7 +16,7 @@ import tomllib
 from pathlib import Path
 
 import mixed_tree
-from differences import Expected, applicable, surprises
+from differences import Expected, applicable, has_lost_a_process, surprises
 
 OUTPUT = mixed_tree.ROOT / "build-previous-release"
 TREE = OUTPUT / "tree"
@@ -37,10 +38,10 @@ class Scenario:
         return self.name.startswith("sdk/") or any(
             name in self.programs for name in ("agent_shared", "if_plain_library", *mixed_tree.CXX_AGENTS))
 
-    def run(self, limit_s: int) -> str:
+    def run(self) -> str:
         """Returns the output. The scenario's PID namespace ends all its processes when it is killed."""
         with self.log.open("wb") as log:
-            subprocess.run(["timeout", "--foreground", "--signal=KILL", str(limit_s), "bash",
+            subprocess.run(["timeout", "--foreground", "--signal=KILL", str(2 * self.limit_s), "bash",
                             TREE / f"tests/e2e/{self.name}.sh"],
                            cwd=TREE / "build", env=os.environ | {"SLUICE_BUILD": str(TREE / "build")},
                            stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
@@ -71,17 +72,23 @@ def run_all(scenarios: list[Scenario], expected: dict[Scenario, list[Expected]],
     """Returns the number of scenarios with unexpected results."""
     def passes(scenario: Scenario, verdict: str = "retry" if retry else "not ok") -> bool:
         listed = expected.get(scenario, [])
-        limit_s = min([2 * scenario.limit_s, *(entry.limit_s for entry in listed if entry.limit_s)])
-        found = surprises(scenario.run(limit_s), listed)
+        found = surprises(scenario.run(), listed)
         line = f"{verdict} {scenario.name}: see {scenario.log}" if found else f"ok {scenario.name}"
         print("\n  ".join([line + (f" (listed differences: {len(listed)})" if listed else ""), *found]), flush=True)
         return not found
+
+    def passes_alone(scenario: Scenario) -> bool:
+        first = shutil.copy(scenario.log, scenario.log.with_suffix(".first.tap"))
+        if has_lost_a_process(Path(first).read_text(errors="replace")):
+            print(f"not ok {scenario.name}: a process has died; see {first}", flush=True)
+            return False
+        return passes(scenario, "not ok")
 
     together = [each for each in scenarios if not each.runs_alone]
     with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
         failed = [each for each, passed in zip(together, pool.map(passes, together)) if not passed]
     failed += [each for each in scenarios if each.runs_alone and not passes(each)]
-    return sum(not (retry and passes(each, "not ok")) for each in failed)
+    return sum(not (retry and passes_alone(each)) for each in failed)
 
 
 def main() -> int:

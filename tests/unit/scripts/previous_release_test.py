@@ -5,7 +5,7 @@ import sys
 import unittest
 
 sys.path.insert(0, str(pathlib.Path(__file__).parents[2] / "previous_release"))
-from differences import Expected, applicable, surprises  # noqa: E402
+from differences import Expected, applicable, has_lost_a_process, surprises  # noqa: E402
 
 FAILED = "not ok 1 - it warns\n# got: the pass expires\n"
 LISTED = [Expected("it warns", reason="reworded", output="expires")]
@@ -26,6 +26,10 @@ class Differences(unittest.TestCase):
                 (FAILED, [unlisted + "stops after check 1"])]:
             with self.subTest(tap):
                 self.assertEqual([each.splitlines()[0] for each in surprises(tap, LISTED)], wanted)
+
+    def test_a_dead_process_is_told_from_other_failures(self):
+        self.assertTrue(has_lost_a_process(FAILED + "not ok 2 - r-dp still runs at the end\n1..2\n"))
+        self.assertFalse(has_lost_a_process(FAILED + "ok 2 - r-dp still runs at the end\n1..2\n"))
 
     def test_an_announcement_is_no_reason(self):
         with self.assertRaisesRegex(ValueError, "'it warns' may differ only"):
