@@ -84,7 +84,8 @@ LOST_STATUS = re.compile("|".join([
     rf'-z "{SUBSTITUTION}',
     rf"""{SUBSTITUTION}.*\)" ==? (''|"")""",
     rf'\bnot grep .*((?<!f) <\(|<<<"{SUBSTITUTION})',
-    r'\bnot (ask(_of)?|gets|configure|says|on \S+ (?!test |grep )\S+|(in_host \S+ )?"\$(sluice|\w+plane)") ',
+    r'\bnot (ask(_of)?|gets|configure|says|(in_host \S+ )?"\$(sluice|\w+plane)") ',
+    r"\bnot on (r\d|router|host) (?!test |grep )",
     r"""\bprints (''|"") metric """,
 ]))
 CPP = (".cpp", ".hpp")
@@ -267,6 +268,7 @@ CASES = [
     ("tests/e2e/a.sh", 'check "waits" not configure commit\n', "status"),
     ("tests/e2e/a.sh", 'check "second" not "$dataplane" --config a\n', "status"),
     ("tests/interop/a.sh", 'check "in use" not on r1 cluster keys remove a\n', "status"),
+    ("tests/e2e/a.sh", 'bail "chromium is not on PATH; run this"\n', None),
     ("tests/e2e/a.sh", 'check "none" prints "" metric a\n', "status"),
     ("tests/e2e/a.sh", 'check "none" not grep x <(drops)\n', "status"),
     ("tests/e2e/a.sh", 'check "none" not grep x <<<"$(drops)"\n', "status"),
