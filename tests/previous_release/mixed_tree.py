@@ -18,6 +18,7 @@ LIBRARY = "include/sdk/core/libsluice-agent.so.0"
 CXX_AGENTS = {
     "agent_burst": ("tests/unit/include/sdk/burst.cpp", "tests/unit/include/sdk/agent-burst"),
     "contract_in_cxx": ("tests/e2e/contract/ways/in_cxx.cpp", "tests/e2e/contract-in-cxx"),
+    "datagram_agent": ("tests/integration/agent/datagram_agent.cpp", "tests/integration/agent/datagram_agent"),
     "echo_agent": ("include/sdk/examples/echo.cpp", "tests/unit/include/sdk/echo-agent"),
     "replica_agent": ("tests/unit/include/sdk/replica.cpp", "tests/unit/include/sdk/replica-agent"),
     "slow_agent": ("tests/unit/include/sdk/slow.cpp", "tests/unit/include/sdk/slow-agent"),
@@ -73,10 +74,18 @@ def use_old_library(tree: Path, commit: str) -> None:
         copy(path, tree / path.relative_to(release))
 
 
+def datagram_class_options(tree: Path) -> list[str | Path]:
+    """Generates the tree's protocol messages. The class for single datagrams needs them instead of the library."""
+    generated = tree / "build/include/sluice/agent"
+    generated.mkdir(parents=True, exist_ok=True)
+    output_of("protoc", f"--cpp_out={generated}", f"--proto_path={tree / 'include/sluice/agent'}", "agent.proto")
+    return ["-isystem", generated, generated / "agent.pb.cc", "-lprotobuf", "-lcrypto"]
+
+
 def compile_agent(tree: Path, name: str) -> None:
     """Compiles an old C++ program with the tree's headers and library. The scenario compiles the C program itself."""
     source, target = CXX_AGENTS[name]
     program, library = tree / "build" / target, tree / "build" / LIBRARY
     program.parent.mkdir(parents=True, exist_ok=True)
-    output_of("clang++-19", "-std=c++23", "-pthread", "-I", tree / "include", tree / source, library,
-              f"-Wl,-rpath,{library.parent}", "-o", program)
+    options = datagram_class_options(tree) if name == "datagram_agent" else [library, f"-Wl,-rpath,{library.parent}"]
+    output_of("clang++-19", "-std=c++23", "-pthread", "-I", tree / "include", tree / source, *options, "-o", program)
