@@ -3,9 +3,9 @@
 
     lint_gcc.py BUILD JOBS FILE...
 
-This finds code that only clang accepts, and local names that clash in a group. It generates no code, which would take
-several times as long. A header is checked through its own source, or else through one group that includes it.
-Exits with 1 if gcc warns or fails.
+This finds code that only clang accepts, and local names that clash in a group. It neither optimises nor generates
+machine code, which would take several times as long. A header is checked through its own source, or else through one
+group that includes it. Exits with 1 if gcc warns or fails.
 """
 
 import concurrent.futures
@@ -18,6 +18,10 @@ import subprocess
 import sys
 
 import source_tree
+
+# With -flto, gcc stops after it has analysed the control flow. -fsyntax-only would stop before that, and miss a missing
+# return, a fall-through and an unused function. _FORTIFY_SOURCE needs the optimiser.
+CHECK_ONLY = ("-Werror", "-O0", "-U_FORTIFY_SOURCE", "-flto", "-flto-compression-level=0", "-S", "-o", os.devnull)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -33,7 +37,7 @@ def units_of(build: pathlib.Path) -> list[Unit]:
         members = source_tree.INCLUDE.findall(path.read_text(encoding="utf-8")) if "-unity" in path.name else [path]
         names = [os.path.relpath(member, source_tree.ROOT) for member in members]
         words = shlex.split(entry["command"])
-        units.append(Unit([*words[:words.index("-MD")], "-Werror", "-fsyntax-only", entry["file"]],
+        units.append(Unit([*words[:words.index("-MD")], *CHECK_ONLY, entry["file"]],
                           [name for name in names if name in source_tree.files()]))
     return units
 

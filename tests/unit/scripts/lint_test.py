@@ -1,9 +1,10 @@
 #!/usr/bin/python3
-"""Which files count as new, and which of clang's findings count; in a small repository with copies of the scripts."""
+"""Which files count as new, and which compiler findings count; in a small repository with copies of the scripts."""
 
 import json
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 import tempfile
@@ -16,8 +17,8 @@ FAULT = "inline int* {}() {{ return 0; }}\n"  # modernize-use-nullptr
 class Lint(unittest.TestCase):
     def setUp(self):
         self.tree = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
-        for name in ("scripts/lint_older.py", "scripts/lint_clang.py", "scripts/source_tree.py", ".clang-tidy",
-                     ".gitignore", "scripts/install-deps"):
+        for name in ("scripts/lint_older.py", "scripts/lint_clang.py", "scripts/lint_gcc.py", "scripts/source_tree.py",
+                     ".clang-tidy", ".gitignore", "scripts/install-deps"):
             self.write(name, (ROOT / name).read_text())
         self.write("scripts/lint_older.list", "config/old.hpp\n")
         self.write("config/old.hpp", "#pragma once\n" + FAULT.format("old"))
@@ -39,9 +40,12 @@ class Lint(unittest.TestCase):
         self.git("add", "-A")
         self.git("commit", "-m", "x")
 
-    def script(self, name, *words):
-        done = subprocess.run(["/usr/bin/python3", f"scripts/{name}.py", *words], cwd=self.tree, capture_output=True,
+    def run_script(self, name, *words):
+        return subprocess.run(["/usr/bin/python3", f"scripts/{name}.py", *words], cwd=self.tree, capture_output=True,
                               text=True, env=os.environ | {"CCACHE_DIR": str(self.tree / "build/cache")})
+
+    def script(self, name, *words):
+        done = self.run_script(name, *words)
         self.assertEqual(done.stderr, "")
         return done.returncode, done.stdout
 
@@ -105,6 +109,21 @@ class Lint(unittest.TestCase):
             [{"file": f"../{name}", "command": f"clang++-19 -I.. -std=c++23 -MD -c ../{name}"} for name in names]))
         for _ in ("checked", "kept"):
             self.assertEqual(self.clang("tidy", *names), (0, ""))
+
+    def test_gcc_reports_faults_in_the_control_flow(self):
+        command = "g++ -Wall -Wextra -O2 -D_FORTIFY_SOURCE=2 -MD -c ../config/new.cpp"
+        self.write("build/compile_commands.json", json.dumps([{"file": "../config/new.cpp", "command": command}]))
+        for source, finding in [
+                ("#include <cstdio>\nint f() { return std::getchar(); }\n", ""),
+                ("enum E { kA };\nint f(E e) { switch (e) { case kA: return 1; } }\n", "return-type"),
+                ("int f(int i) { switch (i) { case 0: ++i; case 1: ++i; } return i; }\n", "implicit-fallthrough"),
+                ("static void f() {}\n", "unused-function")]:
+            with self.subTest(finding):
+                self.write("config/new.cpp", source)
+                done = self.run_script("lint_gcc", "build", "1", "config/new.cpp")
+                self.assertEqual(done.stdout, f"gcc accepts {0 if finding else 1} of 1 units\n")
+                self.assertEqual(done.returncode, 1 if finding else 0)
+                self.assertEqual(re.findall(r"\[-Werror=([a-z-]+)", done.stderr), [finding] if finding else [])
 
 
 unittest.main()
