@@ -100,6 +100,9 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kReportLimited:
       return "no action is needed if the drops stop: agents resend their reports, and are told to "
              "send fewer";
+    case DropReason::kOverload:
+      return "add workers, or make content rules cheaper; `sluice stats --watch` shows which port "
+             "receives too much";
     case DropReason::kCount:
       break;
   }

@@ -61,7 +61,8 @@ namespace sluice {
   X(kRuleLimit, "rule_limit", "exceeds the rate of a content rule", kRateLimited)             \
   X(kRulesLoading, "rules_loading", "the content rules of its tenant are still being loaded", \
     kCongested)                                                                               \
-  X(kReportLimited, "report_limited", "too many call reports", kNone)
+  X(kReportLimited, "report_limited", "too many call reports", kNone)                         \
+  X(kOverload, "overload", "discarded early because the worker is overloaded", kNone)
 
 enum class DropReason : std::uint8_t {
 #define SLUICE_X(name, label, text, notice) name,
