@@ -24,8 +24,8 @@ cd "$work" || exit
 mapfile -t lines < <(sed -n '/^## Run the appliance/,/^## /p' "$source_root/README.md" |
   sed -n '/^```console/,/^```$/ {/^```/!p}' | sed -e ':join' -e '/\\$/ {N; s/\\\n//; b join}')
 runs() { bash -c "$1" </dev/null 2>&1 | tee said; }
-# The measured rate and its limit depend on the machine, and the widths of the columns depend on them.
-comparable() { sed -E 's/ +/ /g; s/^ //; s/( NDR 0 %) .*/\1/'; }
+# The rates and their limits depend on the machine, and the widths of the columns depend on them.
+comparable() { sed -E 's/ +/ /g; s/^ //; s/( NDR 0 %) .*/\1/; s/ bytes, .* s: (passed|failed).*/ bytes, \1/'; }
 has_printed() { cat said && grep -qF -- "$(comparable <<<"$1")" <(comparable <said); }
 for line in "${lines[@]}"; do
   case $line in
@@ -37,4 +37,6 @@ done
 check "the load test has written its page" grep -q NDR result.html
 check "and the router has forwarded its messages" \
   test "$(sluice --json stats | query '.ports[] | select(.port == "in").counters.forwarded')" -gt 0
+is "the port of the first step is still up" \
+  "$(sluice --json port list | query '.ports[] | select(.name == "agents").link_up')" true
 finish
