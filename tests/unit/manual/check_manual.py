@@ -444,7 +444,8 @@ def unlinked(text: str, targets: list[str]) -> list[str]:
 def check_tree(known: Known) -> list[str]:
     files = [name for name in tree_files() if not name.startswith(WITH_OTHER_PAGES)]
     pages = sorted(str(path.relative_to(ROOT / PAGES)) for path in (ROOT / PAGES).rglob("*.md"))
-    readmes = ["README.md", *(name for name in files if name.endswith("/README.md") and not name.startswith("tests/"))]
+    readmes = ["README.md", "tests/README.md",
+               *(name for name in files if name.endswith("/README.md") and not name.startswith("tests/"))]
     texts = {name: read(ROOT / name) for name in [*readmes, *(f"{PAGES}/{page}" for page in pages), ALERTS]}
     problems = list(check([take_apart(name, text) for name, text in texts.items()], known))
     for name, targets in ("README.md", [INDEX]), (INDEX, [page for page in pages if page != "index.md"]):
