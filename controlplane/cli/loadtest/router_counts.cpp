@@ -10,6 +10,7 @@
 #include "controlplane/cli/loadtest/worker_counts.hpp"
 #include "controlplane/cli/shell/client.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/link/drop_reason.hpp"
 
 namespace sluice::cli::load_run {
 namespace {
@@ -45,19 +46,6 @@ loadtest::Overflows overflows_of(const Context& c, const api::Port& port) {
   return is_unknown ? Overflows::kUnknown : Overflows::kCounted;
 }
 
-void add_ingress(const api::PortStats& stats, loadtest::RouterCounts& to) {
-  const api::PortCounters& counters = stats.counters();
-  // Heartbeats and other messages for the router itself do not belong to the test.
-  to.received +=
-      counters.messages() - std::min(counters.messages(), counters.punted() + counters.answered());
-  to.forwarded += counters.forwarded();
-  for (const api::DropCount& drop : counters.drops()) {
-    const bool is_congestion = drop.reason().ends_with("_full") || drop.reason() == "no_buffer";
-    if (!is_congestion) to.rejected += drop.count();
-  }
-  to.overflows += stats.has_losses() ? stats.losses().rx_overflows() : stats.missed();
-}
-
 bool has_counted_within(const api::Port& port, std::uint64_t ns) {
   // A dataplane of release 0.4.0 or earlier does not report the age of its counters.
   if (port.nics().empty()) return ns > 1200 * kNsPerMs;
@@ -66,6 +54,23 @@ bool has_counted_within(const api::Port& port, std::uint64_t ns) {
 }
 
 }  // namespace
+
+void add_ingress(const api::PortStats& stats, loadtest::RouterCounts& to) {
+  const api::PortCounters& counters = stats.counters();
+  std::uint64_t discarded = 0;
+  for (const api::DropCount& drop : counters.drops()) {
+    if (drop.reason() == info(DropReason::kOverload).label) {
+      discarded += drop.count();
+    } else if (!drop.reason().ends_with("_full") && drop.reason() != "no_buffer") {
+      to.rejected += drop.count();
+    }
+  }
+  // Heartbeats and other messages for the router itself do not belong to the test.
+  const std::uint64_t others = counters.punted() + counters.answered();
+  to.received += counters.messages() - std::min(counters.messages(), others + discarded);
+  to.forwarded += counters.forwarded();
+  to.overflows += discarded + (stats.has_losses() ? stats.losses().rx_overflows() : stats.missed());
+}
 
 std::optional<loadtest::RouterCounts> router_counts(const Context& c, const Tested& router) {
   const auto stats = Client(c.client.socket(), kCountersTimeout).call(api::StatsRequest{});

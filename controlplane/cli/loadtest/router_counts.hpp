@@ -10,6 +10,10 @@
 
 namespace sluice::cli::load_run {
 
+// Adds the counters of a port on which the test's messages arrive. Messages that an overloaded
+// worker discards count as overflows, because the receive queue would otherwise have lost them.
+void add_ingress(const api::PortStats& stats, loadtest::RouterCounts& to);
+
 // Returns nothing if the router does not answer.
 std::optional<loadtest::RouterCounts> router_counts(const Context& c, const Tested& router);
 

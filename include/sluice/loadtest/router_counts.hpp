@@ -29,7 +29,7 @@ struct RouterCounts {
   std::uint64_t received = 0;
   std::uint64_t forwarded = 0;
   std::uint64_t rejected = 0;   // dropped for another reason than congestion
-  std::uint64_t overflows = 0;  // frames for which a NIC had no room
+  std::uint64_t overflows = 0;  // frames for which a NIC had no room, or a worker no time
   std::uint64_t unsent = 0;     // frames that a NIC failed to transmit
   std::uint32_t links_down = 0;
   Overflows counting = Overflows::kCounted;

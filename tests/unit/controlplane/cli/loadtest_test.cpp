@@ -11,8 +11,10 @@
 #include <string>
 #include <vector>
 
+#include "controlplane/cli/loadtest/router_counts.hpp"
 #include "fixture.hpp"
 #include "sluice/loadtest/fleet.hpp"
+#include "sluice/loadtest/loss_places.hpp"
 #include "sluice/loadtest/packet.hpp"
 #include "sluice/wire/arp.hpp"
 
@@ -162,6 +164,26 @@ TEST_F(LoadFiles, BadOptionsAreNamed) {
     EXPECT_NE(ran.err.find(error), std::string::npos) << line << ": " << ran.err;
     EXPECT_EQ(ran.out, "") << line;
   }
+}
+
+TEST(LoadTestCounts, WhatAnOverloadedWorkerDiscardsIsLostLikeAMissedFrame) {
+  api::PortStats stats;
+  stats.set_missed(50);
+  api::PortCounters& counters = *stats.mutable_counters();
+  counters.set_messages(950);
+  counters.set_forwarded(347);
+  for (const auto& [reason, count] : {std::pair{"overload", 600}, std::pair{"source_denied", 3}}) {
+    api::DropCount& drop = *counters.add_drops();
+    drop.set_reason(reason);
+    drop.set_count(static_cast<std::uint64_t>(count));
+  }
+  loadtest::RouterCounts counts;
+  load_run::add_ingress(stats, counts);
+  EXPECT_EQ(counts.overflows, 650U);
+  const auto lost = loadtest::locate_losses({.sent = 1000, .received = 347}, counts);
+  ASSERT_TRUE(lost);
+  EXPECT_EQ(loadtest::places_text(*lost), "653 in the router");
+  EXPECT_EQ(lost->rejected, 3U);
 }
 
 }  // namespace
