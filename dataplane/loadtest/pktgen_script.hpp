@@ -63,6 +63,28 @@ local function mbps(port)
   return tonumber(pktgen.linkState(tostring(port))[port]:match("UP%-(%d+)")) or -1
 end
 
+-- While it processes ARP, Pktgen crashes on a gratuitous ARP request for the destination of a
+-- port's single or range template. These start as 192.168.1.1 on port 0, and 192.168.0.1 on port 1.
+-- The range template takes a new destination only when it is sent, so each port sends one frame.
+local function replace_default_destinations()
+  local ports, never_announced = sender .. "," .. receiver, "127.0.0.1"
+  pktgen.set_ipaddr(ports, "dst", never_announced)
+  pktgen.range.dst_ip(ports, "start", never_announced)
+  pktgen.range.dst_ip(ports, "inc", "0.0.0.0")
+  pktgen.set_range(ports, "on")
+  pktgen.set(ports, "count", 1)
+  pktgen.set(ports, "cycles", 1000000)
+  pktgen.start(ports)
+  for _ = 1, 500 do
+    if pktgen.isSending(sender)[SENDER] ~= "y" and pktgen.isSending(receiver)[RECEIVER] ~= "y" then
+      break
+    end
+    pktgen.delay(10)
+  end
+  pktgen.stop(ports)
+  pktgen.set_range(ports, "off")
+end
+
 local follow = {}
 function follow.clear() pktgen.clr() return counts() end
 -- In older releases, the first port sets the pace of all. Pktgen's "rate" would be a share of the
@@ -93,6 +115,7 @@ function follow.greet()
     error("the counters of this release are unknown; use release 23.06.1, 24.10.3 or 26.02", 0)
   end
   pktgen.screen("off")
+  if pktgen.range then replace_default_destinations() end
   pktgen.set(sender, "burst", BURST)
   pktgen.pcap(sender, "enable")
   pktgen.process("all", "enable")  -- answers ARP for every address

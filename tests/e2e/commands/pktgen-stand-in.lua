@@ -5,6 +5,7 @@
 -- "lossy" receives at most 100 frames, and counts each one 16 times, as 24.10 does.
 -- "totals" also receives at most 100, and has the counters of 26.02, which include 7 ARP requests.
 -- "vf" has virtual functions: they refuse promiscuous mode, get their links late, and send only from their own address.
+-- "announced" hears a gratuitous ARP request for 192.168.1.1 as soon as it processes ARP.
 local mode = os.getenv("STAND_IN")
 local given = {}
 for i, word in ipairs(arg) do given[word] = arg[i + 1] or true end
@@ -95,6 +96,21 @@ elseif mode == "vf" then
     assert(io.open(capture, "rb"):read(52):sub(47) == "\x02\xb1\0\0\0\x0a", "the source address is spoofed")
     start(port)
   end
+end
+
+if mode == "announced" then
+  -- As in all supported releases, the range template takes its destination only when it is sent.
+  local single, range, settings, sends_range = "192.168.1.1", "192.168.1.1", {inc = "0.0.0.1"}, false
+  local start = pktgen.start
+  function pktgen.set_ipaddr(_, which, address) single = which == "dst" and address or single end
+  pktgen.range = {dst_ip = function(_, what, address) settings[what] = address end}
+  function pktgen.set_range(_, state) sends_range = state == "on" end
+  function pktgen.start(port)
+    if not sends_range then return start(port) end
+    assert(count == 1, "the range template would flood the network")
+    range = settings.inc == "0.0.0.0" and settings.start or range
+  end
+  function pktgen.process() if single == "192.168.1.1" or range == "192.168.1.1" then os.exit(139) end end
 end
 
 load(io.open(given["-f"]):read("l"):match("^lua (.*)") or "")()
