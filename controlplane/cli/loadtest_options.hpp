@@ -120,6 +120,9 @@ inline constexpr Option kLoadRunOptions[] = {
      "rate at which the search begins; default: the line rate, or 20M on virtual devices"},
     {"rate", "PER-SECOND", Form::kValue, Kind::kCount,
      "run one trial at this rate, without a search"},
+    {"overload", "", Form::kFlag, Kind::kText,
+     "add trials at 1.5 and 3 times the no drop rate (NDR), and report the goodput and the loss "
+     "per traffic class"},
     {"replies", "", Form::kFlag, Kind::kText, "answer each message, and measure round trips"},
     kLoadAgents,
     kLoadHosts,

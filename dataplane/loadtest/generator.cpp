@@ -16,6 +16,10 @@
 namespace sluice::loadtest {
 namespace {
 
+// With Traffic::counts_as_sent, the lowest bits of a time stamp hold the class and the kind.
+constexpr std::uint64_t kClassBits = kTrafficClasses - 1;
+constexpr std::uint64_t kCapabilityBit = kTrafficClasses;
+
 // Returns the times of this thread; zeros if the kernel does not report them.
 WorkerTimes own_times() {
   ThreadTimes times;
@@ -63,6 +67,11 @@ Generator::Generator(const GeneratorPort& in, const GeneratorPort& out, rte_memp
         from.frame[from.at.envelope() + offsetof(Envelope, class_and_lifetime)] >> 5);
 }
 
+void Generator::begin_overload(Overload overload) {
+  traffic_.classes = std::move(overload.classes);
+  drops_refused_ = overload.shares_queue;
+}
+
 // Writes number and time stamp into a message. The time stamp is a raw TSC value, because only this
 // program reads it.
 void Generator::stamp(std::uint8_t* envelope, std::uint64_t number, std::uint64_t now_tsc) {
@@ -70,7 +79,21 @@ void Generator::stamp(std::uint8_t* envelope, std::uint64_t number, std::uint64_
   envelope[offsetof(Envelope, class_and_lifetime)] = static_cast<std::uint8_t>(traffic_class << 5);
   store(envelope + offsetof(Envelope, message_type), Big16(trial_));
   store(envelope + offsetof(Envelope, sequence), Big32(sequence_[traffic_class]++));
+  if (traffic_.counts_as_sent) {
+    now_tsc = (now_tsc & ~(kClassBits | kCapabilityBit)) | traffic_class;
+    if (kind_of(envelope[offsetof(Envelope, flags)]) == Kind::kToCapability)
+      now_tsc |= kCapabilityBit;
+  }
   store(envelope + offsetof(Envelope, timestamp_ns), now_tsc);
+}
+
+std::pair<Kind, std::uint8_t> Generator::label_of(const std::uint8_t* envelope) const {
+  if (!traffic_.counts_as_sent) {
+    return {kind_of(envelope[offsetof(Envelope, flags)]),
+            envelope[offsetof(Envelope, class_and_lifetime)] >> 5};
+  }
+  const auto stamp = load<std::uint64_t>(envelope + offsetof(Envelope, timestamp_ns));
+  return {(stamp & kCapabilityBit) != 0 ? Kind::kToCapability : Kind::kToAgent, stamp & kClassBits};
 }
 
 unsigned Generator::send(unsigned n, Outcome& outcome) {
@@ -86,10 +109,12 @@ unsigned Generator::send(unsigned n, Outcome& outcome) {
     frames[i]->data_len = static_cast<std::uint16_t>(from.frame.size());
     frames[i]->pkt_len = frames[i]->data_len;
   }
-  const unsigned sent = rte_eth_tx_burst(in_.id, 0, frames.data(), static_cast<std::uint16_t>(n));
+  const unsigned taken = rte_eth_tx_burst(in_.id, 0, frames.data(), static_cast<std::uint16_t>(n));
+  if (taken < n) rte_pktmbuf_free_bulk(frames.data() + taken, n - taken);
+  const unsigned sent = drops_refused_ ? n : taken;
+  outcome.refused += sent - taken;
   if (sent < n) {
     ++outcome.held_up;
-    rte_pktmbuf_free_bulk(frames.data() + sent, n - sent);
     for (std::uint64_t number = outcome.sent + sent; number < outcome.sent + n; ++number)
       --sequence_[traffic_.classes[number % traffic_.classes.size()]];
   }
@@ -116,7 +141,7 @@ void Generator::make_reply(std::uint8_t* frame, const Offsets& at) {
   }
   std::swap(envelope.source, envelope.destination);
   envelope.hop_limit = kHops;
-  envelope.sequence = Big32(reply_sequence_[envelope.traffic_class()]++);
+  envelope.sequence = Big32(reply_sequence_[label_of(frame + at.envelope()).second]++);
   change_envelope(frame, at, [&](std::uint8_t* to) { store(to, envelope); });
   swap_addresses(frame, at);
   set_source_mac(frame, out_.mac);
@@ -130,14 +155,16 @@ bool Generator::take(std::uint16_t port, std::uint8_t* frame, std::size_t bytes,
   if (!is_between_agents(envelope.type) || envelope.message_type.get() != trial_) return false;
   if (checks_ && !is_udp_checksum_right(frame, *at)) ++damaged_;
   if (port != out_.id && !traffic_.replies) return false;
-  const Kind kind = port != out_.id ? Kind::kReply : kind_of(envelope.flags);
+  const auto [request_kind, traffic_class] = label_of(frame + at->envelope());
+  const Kind kind = port != out_.id ? Kind::kReply : request_kind;
   const bool request = traffic_.replies && port == out_.id;
-  if (!request) ++outcome.received;
-  ClassResult& result = result_of(outcome, kind, envelope.traffic_class());
+  ClassResult& result = result_of(outcome, kind, traffic_class);
   const std::uint64_t duplicates = result.order.duplicates();
   result.order.add(envelope.sequence.get());
-  const auto stream = static_cast<std::uint32_t>(std::to_underlying(kind) * kTrafficClasses +
-                                                 envelope.traffic_class());
+  if (traffic_.counts_as_sent && result.order.duplicates() != duplicates) return false;
+  if (!request) ++outcome.received;
+  const auto stream =
+      static_cast<std::uint32_t>(std::to_underlying(kind) * kTrafficClasses + traffic_class);
   if (result.order.duplicates() == duplicates &&
       sender_order_.is_overtaken(envelope.source, stream, envelope.sequence.get())) {
     ++result.reordered;

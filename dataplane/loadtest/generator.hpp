@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "dataplane/loadtest/core_watch.hpp"
@@ -71,6 +72,8 @@ struct Outcome {
   bool includes_other_frames = false;  // in `received`, because the generator counts only totals
   std::optional<LossAccount> lost;     // absent without the router's counters
   bool has_other_traffic = false;      // on the router's ports, so that `lost` is absent too
+  // The part of `sent` for which the queue shared with the router had no room. See Overload.
+  std::uint64_t refused = 0;
   // The results by kind and traffic class; null if there were no messages.
   std::array<std::array<std::unique_ptr<ClassResult>, kTrafficClasses>, kKinds> of_kind;
 
@@ -92,6 +95,17 @@ struct Traffic {
   bool replies = false;               // answer each message
   AgentPlaces agents;                 // who answers messages to capabilities
   int router = 0;                     // process id of the router if it is on this machine, or 0
+  // Each message counts once, and under the kind and class with which it was sent, even if a
+  // content rule copies or changes it.
+  bool counts_as_sent = false;
+};
+
+// How an overload trial differs from the others.
+struct Overload {
+  std::vector<std::uint8_t> classes;  // instead of Traffic::classes; at least one
+  // The port's queue is also the router's receive queue. A cable would not wait for room in it, so
+  // the messages that do not fit are lost instead of being sent later.
+  bool shares_queue = false;
 };
 
 class Generator {
@@ -100,6 +114,8 @@ class Generator {
 
   // Sends for `seconds` seconds, then waits for the last messages.
   Outcome run(double rate, double seconds);
+  // Makes all further trials overload trials.
+  void begin_overload(Overload overload);
   // Whether trials check UDP checksums, which slows them.
   void check_checksums(bool checks) noexcept { checks_ = checks; }
   // Returns how many messages came back with a wrong one.
@@ -113,6 +129,8 @@ class Generator {
   void wait_for_last(Outcome& outcome);
   unsigned send(unsigned n, Outcome& outcome);
   void stamp(std::uint8_t* envelope, std::uint64_t number, std::uint64_t now_tsc);
+  // Returns the kind and class under which a message counts.
+  std::pair<Kind, std::uint8_t> label_of(const std::uint8_t* envelope) const;
   unsigned receive(const GeneratorPort& port, Outcome& outcome);
   // Returns whether the frame is now a reply, which has to be sent.
   bool take(std::uint16_t port, std::uint8_t* frame, std::size_t bytes, std::uint64_t now_tsc,
@@ -132,6 +150,7 @@ class Generator {
   double tsc_hz_;
   std::uint16_t trial_ = 0;  // in each message, so that late ones of an earlier trial do not count
   bool checks_ = false;
+  bool drops_refused_ = false;
   std::uint64_t damaged_ = 0;
 
   struct Sample {

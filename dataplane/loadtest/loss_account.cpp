@@ -17,7 +17,12 @@ GeneratorCounts generator_counts(const Outcome& trial) {
 
 void account_for(Outcome& trial, const std::optional<RouterCounts>& before,
                  const ReadRouter& read) {
-  const auto at_end = counts_between(before, read(CountsRequest::kRouter));
+  const auto since_start = [&](CountsRequest request) {
+    auto counts = counts_between(before, read(request));
+    if (counts) counts->overflows += trial.refused;  // which only the generator can count
+    return counts;
+  };
+  const auto at_end = since_start(CountsRequest::kRouter);
   if (!at_end) return;
   if (trial.includes_other_frames) trial.received = std::min(trial.received, at_end->forwarded);
   const GeneratorCounts own = generator_counts(trial);
@@ -27,10 +32,10 @@ void account_for(Outcome& trial, const std::optional<RouterCounts>& before,
   }
   // The router's NICs may have lost these messages without having reported it yet.
   const std::uint64_t begin_ns = monotonic_ns();
-  auto settled = counts_between(before, read(CountsRequest::kSettled));
+  auto settled = since_start(CountsRequest::kSettled);
   // A stalled router empties its queues once, whereas other traffic keeps arriving.
   const auto later = settled && settled->received != at_end->received
-                         ? counts_between(before, read(CountsRequest::kSettled))
+                         ? since_start(CountsRequest::kSettled)
                          : settled;
   trial.waited_seconds += static_cast<double>(monotonic_ns() - begin_ns) / 1e9;
   if (!settled || !later) return;

@@ -45,6 +45,9 @@ void add_options(CLI::App& app, Options& options) {
                  "messages per second, such as 250k or 1.5M; default: search for the highest rate")
       ->transform(rate_with_unit())
       ->type_name("RATE");
+  app.add_flag("--overload", options.method.overload,
+               "add trials at 1.5 and 3 times the rate 'ndr', and report the goodput and the loss "
+               "per traffic class");
   app.add_option(
          "--most", options.method.most,
          "rate at which the search begins; default: the line rate, or 20M on virtual devices")

@@ -27,6 +27,7 @@
 #include "dataplane/loadtest/counts_socket.hpp"
 #include "dataplane/loadtest/devices.hpp"
 #include "dataplane/loadtest/generator.hpp"
+#include "dataplane/loadtest/overload.hpp"
 #include "dataplane/loadtest/pktgen_process.hpp"
 #include "dataplane/loadtest/placement.hpp"
 #include "dataplane/loadtest/trials.hpp"
@@ -94,7 +95,8 @@ Result<Traffic> read_traffic(const Options& options, const std::string& capture)
                   .classes = {options.classes.begin(), options.classes.end()},
                   .replies = options.method.replies,
                   .agents = {},
-                  .router = options.router};
+                  .router = options.router,
+                  .counts_as_sent = options.method.overload};
   const bool capabilities = std::ranges::any_of(traffic.templates, &Template::to_capability);
   if (!options.method.replies || !capabilities) return traffic;
   if (options.agents.empty()) {
@@ -236,7 +238,10 @@ Status test_here(const Options& options, const Ports& ports, const TrialLog& log
   method.watches_router = generator.watches_router();
   if (!method.is_virtual)
     method.link_bits_per_s = std::min(link_bits_per_s(ports.in.id), link_bits_per_s(ports.out.id));
-  return measure_with_shares(options, trials, series);
+  if (auto ok = measure_with_shares(options, trials, series); !ok || !method.overload) return ok;
+  generator.begin_overload(
+      {.classes = overload_classes(options.classes), .shares_queue = !reaches_network(options.in)});
+  return trials.overload();
 }
 
 // Pktgen reads its capture only when it starts, so each one gets a Pktgen of its own.
@@ -259,7 +264,8 @@ Status test_with_pktgen(const Options& options, PktgenOptions& placed, const Tri
   if (!has_links) placed.reports_links = false;
   method.watches_router = !pktgen.router_times().empty();
   if (!method.is_virtual) method.link_bits_per_s = pktgen.link_bits_per_s();
-  return measure_with_shares(options, trials, series);
+  if (auto ok = measure_with_shares(options, trials, series); !ok || !method.overload) return ok;
+  return trials.overload();
 }
 
 // Adds the result of each capture to the report, until one fails.
@@ -282,7 +288,8 @@ Status test_all(const Options& options, const GeneratorPlacement& placement,
     done = report.method.is_pktgen
                ? test_with_pktgen(options, pktgen, log, captures[i], report, series)
                : test_here(options, *ports, log, std::move(captures[i]), report.method, series);
-    if (done) report.series.push_back(std::move(series));
+    // A router that does not survive the overload is a result.
+    if (done || !series.overloads.empty()) report.series.push_back(std::move(series));
   }
   if (!report.method.is_pktgen) {
     for (const std::uint16_t port : std::set{ports->in.id, ports->out.id}) {
@@ -301,6 +308,8 @@ Status check_options(const Options& options) {
   };
   if (options.method.replies && options.in == options.out)
     return wrong("--replies needs two devices");
+  if (options.method.overload && options.method.rate != 0)
+    return wrong("--overload needs the search for the NDR, so it cannot be used with --rate");
   for (const std::string& path : {options.json, options.log, options.page})
     if (!is_writable(path)) return wrong(path + " cannot be written");
   if (options.pktgen.empty()) return {};

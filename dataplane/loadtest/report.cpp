@@ -9,6 +9,7 @@
 #include <iterator>
 #include <ranges>
 
+#include "dataplane/loadtest/overload.hpp"
 #include "sluice/base/json_writer.hpp"
 #include "sluice/base/utf8.hpp"
 
@@ -247,6 +248,15 @@ void write_series(JsonWriter& json, const Series& series, const Method& method) 
   json.end_array();
   write_outcomes(json, "latencies", series.latencies);
   write_outcomes(json, "trials", series.trials);
+  if (method.overload) {
+    json.key("overload").begin_array();
+    for (const OverloadTrial& trial : series.overloads) {
+      write_overload(json.begin_object(), trial, series, method);
+      write_outcome(json.key("trial"), trial.outcome);
+      json.end_object();
+    }
+    json.end_array();
+  }
   if (series.workers.empty()) return;
   json.member("workers_even", is_even(series.workers)).key("workers").begin_array();
   for (const WorkerShare& one : series.workers) {
@@ -269,6 +279,10 @@ void write_facts(JsonWriter& json, std::string_view name, const Facts& facts) {
 
 std::string_view name_of(Limit limit) {
   return words_of(limit).json;
+}
+
+std::string_view cause_text(Limit limit) {
+  return words_of(limit).people;
 }
 
 bool is_uncertain(Limit limit) {
@@ -306,6 +320,7 @@ Summary summary_of(const Report& report) {
     summary.headline = fmt::format("No limit was reached: the router carried {} without loss.",
                                    rate_text(report.method.rate));
   }
+  std::ranges::move(overload_findings(report), std::back_inserter(summary.findings));
   for (const Series& series : report.series) {
     if (series.workers.size() < 2) continue;
     summary.findings.push_back(fmt::format("{}{}: {}.", is_even(series.workers) ? "" : "Warning: ",
@@ -418,6 +433,7 @@ Facts method_of(const Method& method) {
                                      "to {} times, and the last one counts",
                                      method.tries));
   }
+  if (method.overload) facts.emplace_back("overload", overload_method(method));
   std::ranges::move(method.is_pktgen ? counting_by_pktgen() : counting(method),
                     std::back_inserter(facts));
   facts.emplace_back("not seen", method.watches_router
@@ -473,6 +489,8 @@ std::string to_text(const Report& report) {
     text += fmt::format("  {}\n", finding);
   if (const Table rates = rate_table(report); !rates.rows.empty())
     text += fmt::format("\n{}", aligned(rates));
+  if (const Table overload = overload_table(report); !overload.rows.empty())
+    text += fmt::format("\nOverload\n{}", aligned(overload));
   for (const Series& series : report.series) {
     if (series.latencies.empty()) continue;
     const bool has_latency = !report.method.is_pktgen;

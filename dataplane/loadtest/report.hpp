@@ -42,6 +42,11 @@ struct Rate {
   double above = 0;      // the lowest rate that failed; 0: none did
 };
 
+struct OverloadTrial {
+  double factor = 0;  // the wanted rate, as a multiple of the NDR
+  Outcome outcome;
+};
+
 // The test of one capture.
 struct Series {
   std::size_t least_bytes = 0;  // of its frames
@@ -52,6 +57,7 @@ struct Series {
   std::vector<Rate> rates;
   std::vector<Outcome> trials;     // of the search, in order
   std::vector<Outcome> latencies;  // at shares of the highest rate without loss, or the only trial
+  std::vector<OverloadTrial> overloads;  // by rising factor
   WorkerShares workers;  // over all trials; empty if the router's counters were not available
   // These include the warm-up, repeated trials and replies, as the router's counters do.
   GeneratorCounts totals;
@@ -78,6 +84,7 @@ struct Method {
   bool hides_overflows = false;
   // Cables or switches can lie between the generator and the router.
   bool crosses_network = false;
+  bool overload = false;  // trials above the NDR follow the search
 
   double short_trial() const {
     return short_seconds == 0 ? seconds * kShortShare : std::min(short_seconds, seconds);
@@ -134,6 +141,7 @@ Table worker_table(const Report& report);  // no rows unless several workers hav
 // Leaves out the warnings, which are part of the summary.
 Facts facts_of(const Report& report);
 Facts method_of(const Method& method);
+std::string_view cause_text(Limit limit);
 std::string size_text(const Series& series);
 std::string rate_text(double rate);
 std::string time_text(std::uint64_t ns);

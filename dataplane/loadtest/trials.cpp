@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "dataplane/loadtest/link_wait.hpp"
+#include "dataplane/loadtest/overload.hpp"
 #include "sluice/base/json_writer.hpp"
 #include "sluice/loadtest/search.hpp"
 
@@ -113,6 +114,27 @@ Status Trials::measure() {
     auto outcome = repeated("latency", ndr * share, method_.seconds);
     if (!outcome) return std::unexpected(outcome.error());
     series_.latencies.push_back(*std::move(outcome));
+  }
+  return {};
+}
+
+Status Trials::overload() {
+  const double ndr = ndr_of(series_);
+  if (ndr == 0) return {};
+  for (const double factor : kOverloadFactors) {
+    Result<Outcome> outcome;
+    // These trials lose messages anyway, so only a pause shows that one was disturbed.
+    for (unsigned tries = 1; tries <= method_.tries; ++tries) {
+      outcome = checked("overload", ndr * factor, method_.seconds);
+      if (!outcome) return std::unexpected(outcome.error());
+      outcome->tries = tries;
+      if (!is_disturbed(*outcome)) break;
+    }
+    series_.overloads.push_back({factor, *std::move(outcome)});
+    const OverloadTrial& trial = series_.overloads.back();
+    fmt::print(stderr, "{}\n", overload_sentence(trial, series_, method_));
+    if (auto ok = has_come_back(trial.outcome) ? Status() : warm_up(); !ok)
+      return fail(ok.error(), "after the overload");
   }
   return {};
 }

@@ -1,5 +1,5 @@
-// The trials of one capture, with any generator: the first messages, the search, and the latencies.
-// Shows each trial on standard error, and can write it to a log. Main thread.
+// The trials of one capture, with any generator: the first messages, the search, the latencies and
+// the overload. Shows each trial on standard error, and can write it to a log. Main thread.
 #pragma once
 
 #include <functional>
@@ -26,6 +26,8 @@ class Trials {
   Status warm_up();
   // Fills the series. Fails if the generator does, or if messages no longer come back.
   Status measure();
+  // Adds the trials above the NDR that measure() has found. Fails in the same cases.
+  Status overload();
 
  private:
   Result<Outcome> logged(std::string_view name, double rate, double seconds);

@@ -210,6 +210,7 @@ Words method_options(const Context& c) {
   }
   if (c.args.has("loss")) words.push_back("--loss=" + c.args.text("loss"));
   if (c.args.has("replies")) words.emplace_back("--replies");
+  if (c.args.has("overload")) words.emplace_back("--overload");
   if (c.args.has("pktgen")) words.push_back("--pktgen=" + c.args.text("pktgen"));
   if (c.args.has("title")) words.push_back("--title=" + c.args.text("title"));
   return words;
@@ -386,6 +387,8 @@ Status generate_elsewhere(const Context& c, const Tested& router,
 }
 
 Outcome run(Context& c) {
+  if (c.args.has("overload") && c.args.has("rate"))
+    return wrong_usage("--overload needs the search for the NDR, so it cannot be used with --rate");
   const auto lock = lock_router(c);
   if (!lock) return std::unexpected(lock.error());
   auto plan = load_plan(c);

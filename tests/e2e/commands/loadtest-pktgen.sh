@@ -38,6 +38,10 @@ is "and its totals do not count ARP as messages" \
   "$(query 'select(.trial == "fixed") | "\(.sent) \(.received)"' "$RESULT")" "150 100"
 STAND_IN=vf DEVICES="03:00.0 03:00.1" check "Pktgen works on virtual functions with slow links" search --rate 1k
 STAND_IN=announced check "Pktgen survives a router at its default destination" search --rate 1k
+check "Pktgen runs overload trials" search --most 10k --overload --json "$work/more.json"
+is "which have totals, but no classes" \
+  "$(query '[.overload[] | "\(.factor):\(.trial.received > 0):\(.classes | length)"] | join(" ")' "$work/more.json")" \
+  "1.5:true:0 3:true:0"
 
 # ---- From the router's command.
 run() { ask loadtest run --pktgen "$stand_in" --rate 1k --seconds 0.05 --sizes 200 --page "$work/page.html" "$@"; }

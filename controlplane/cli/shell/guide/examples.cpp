@@ -274,6 +274,8 @@ constexpr Example kCommandExamples[] = {
      "sluice loadtest run --sizes 512 --page result.html"},
     {"loadtest run", "Test NICs from two other NICs that are cabled to them",
      "sluice loadtest run --in 0000:5e:00.0 --out 0000:5e:00.1"},
+    {"loadtest run", "Also measure what the router delivers when it is overloaded",
+     "sluice loadtest run --sizes 512 --overload"},
     {"loadtest clean", "Clean up after a killed test", "sluice loadtest clean"},
     {"loadtest agents", "Write the agents for an external generator",
      "sluice loadtest agents --agents 100k --output /etc/sluice/agents"},

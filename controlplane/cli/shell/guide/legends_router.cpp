@@ -182,7 +182,11 @@ constexpr Term kLoadTestTerms[] = {
     {"RATE, LOSS UP TO",
      "NDR: the highest rate without loss; PDR: the highest rate with the tolerated loss"},
     {"MESSAGES, GBIT/S", "that rate, in messages per second and as bandwidth"},
-    {"LIMIT", "the bottleneck; unless that is the router, the router may be faster"}};
+    {"LIMIT", "the bottleneck; unless that is the router, the router may be faster"},
+    {"LOAD, OFFERED",
+     "with --overload: the wanted multiple of the NDR, and the rate that was sent"},
+    {"GOODPUT, OF NDR", "the rate of delivered messages, and its share of the NDR"},
+    {"LOST", "the share of all messages, or of one traffic class, that did not arrive"}};
 
 constexpr Legend kRouterLegends[] = {
     {"setup", kNicTerms},
