@@ -14,6 +14,7 @@
 #include <atomic>
 #include <cerrno>
 #include <cstdint>
+#include <cstdio>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,8 +33,11 @@ struct Device {
 std::array<Device, RTE_MAX_ETHPORTS> devices;
 bool is_generator = false;
 
-bool is_set(const std::string& name) {
-  return ::access(("/run/bench/" + name).c_str(), F_OK) == 0;
+// Workers call this, and the development build aborts if they allocate memory.
+bool is_set(const char* name) {
+  std::array<char, 64> path{};
+  std::snprintf(path.data(), path.size(), "/run/bench/%s", name);
+  return ::access(path.data(), F_OK) == 0;
 }
 
 bool is_lost(Device& device, const rte_mbuf* frame) {
@@ -45,8 +49,8 @@ bool is_lost(Device& device, const rte_mbuf* frame) {
   if (is_spoofed) return true;
   if (header->ether_type != RTE_BE16(RTE_ETHER_TYPE_IPV4) || ++device.messages % 50 != 0)
     return false;
-  const std::string side = is_generator ? "generator" : "router";
-  if (!is_set(side + "-nic")) return is_set(side + "-cable");
+  if (!is_set(is_generator ? "generator-nic" : "router-nic"))
+    return is_set(is_generator ? "generator-cable" : "router-cable");
   ++device.missed;
   return true;
 }
