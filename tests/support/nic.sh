@@ -12,6 +12,9 @@ nic_address() { echo "0000:b1:0$1.0"; }
 # nic_has N PROPERTY
 nic_has() { grep -qE "[[:space:],]$2(,|$)" "/run/nics/$1/profile"; }
 
+# set_transmitter N [MODE [QUEUE]]: see simulated_transmitter.hpp. Without a mode, the NIC sends everything.
+set_transmitter() { printf %s "${*:2}" >"/run/nics/$1/next" && mv "/run/nics/$1/"{next,transmitter}; }
+
 prepare_nics() {
   local name
   needs root tun

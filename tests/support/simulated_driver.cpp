@@ -17,7 +17,6 @@
 #include <cstdint>
 #include <cstdio>
 #include <cstdlib>
-#include <string>
 
 #define REAL(function) reinterpret_cast<decltype(&(function))>(::dlsym(RTLD_NEXT, #function))
 
@@ -29,8 +28,11 @@ struct Device {
 };
 std::array<Device, RTE_MAX_ETHPORTS> devices;
 
-bool is_set(const std::string& condition, std::uint16_t port) {
-  return ::access(("/run/driver/" + condition + "-" + std::to_string(port)).c_str(), F_OK) == 0;
+// Workers call this, and must not allocate.
+bool is_set(const char* condition, std::uint16_t port) {
+  std::array<char, 64> file{};
+  std::snprintf(file.data(), file.size(), "/run/driver/%s-%u", condition, unsigned{port});
+  return ::access(file.data(), F_OK) == 0;
 }
 
 void hang_if_told(std::uint16_t port) {

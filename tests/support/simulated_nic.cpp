@@ -5,6 +5,7 @@
 //   fails        while this file exists, the NIC fails to start with EIO
 //   broken       while this file exists, the NIC cannot even be configured
 //   fails-once   the next start fails, and removes the file
+//   transmitter  limits what the NIC sends; see simulated_transmitter.hpp
 //   mtu, rss-key, receive, link   written by this library, to show the NIC's state
 #define ALLOW_EXPERIMENTAL_API
 #include <dlfcn.h>
@@ -25,6 +26,8 @@
 #include <string_view>
 #include <vector>
 
+#include "simulated_transmitter.hpp"
+
 #define REAL(function) reinterpret_cast<decltype(&(function))>(::dlsym(RTLD_NEXT, #function))
 
 namespace {
@@ -41,6 +44,7 @@ struct Nic {
   std::atomic<bool> runs{false}, has_link{false}, has_vector{true};
   std::atomic<std::uint32_t> fec{kDefaultFec};
   std::atomic<rte_eth_fc_mode> pause{RTE_ETH_FC_NONE};
+  sluice::testing::SimulatedTransmitter transmitter;
 
   bool has(const std::string& property) const {
     return ("," + properties + ",").contains("," + property + ",");
@@ -200,11 +204,34 @@ int rte_eth_dev_start(std::uint16_t port) {
     return -EIO;
   nic->runs = nic->has_link = true;
   nic->show("link", "on");
+  rte_eth_dev_info info{};
+  if (REAL(rte_eth_dev_info_get)(port, &info) != 0) return -ENODEV;
+  nic->transmitter.start(port, info.nb_tx_queues, nic->file("transmitter"));
   return REAL(rte_eth_dev_start)(port);
 }
 
+// A NIC that has been paused reports only the number of pause frames.
+int rte_eth_xstats_get_names(std::uint16_t port, rte_eth_xstat_name* names, unsigned size) {
+  Nic* nic = nic_of(port);
+  if (nic == nullptr || nic->transmitter.pauses() == 0)
+    return REAL(rte_eth_xstats_get_names)(port, names, size);
+  if (size != 0) names[0] = {"rx_xoff_packets"};
+  return 1;
+}
+
+int rte_eth_xstats_get(std::uint16_t port, rte_eth_xstat* values, unsigned size) {
+  Nic* nic = nic_of(port);
+  const std::uint64_t pauses = nic == nullptr ? 0 : nic->transmitter.pauses();
+  if (pauses == 0) return REAL(rte_eth_xstats_get)(port, values, size);
+  if (size != 0) values[0] = {0, pauses};
+  return 1;
+}
+
 int rte_eth_dev_stop(std::uint16_t port) {
-  if (Nic* nic = nic_of(port)) nic->runs = false;
+  if (Nic* nic = nic_of(port)) {
+    nic->runs = false;
+    nic->transmitter.stop(port);
+  }
   return REAL(rte_eth_dev_stop)(port);
 }
 
