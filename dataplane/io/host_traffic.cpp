@@ -3,6 +3,7 @@
 #include <rte_mbuf.h>
 #include <rte_ring.h>
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <cstring>
@@ -52,6 +53,14 @@ bool push_vlan(rte_mbuf& frame, std::uint16_t vlan) noexcept {
   store(start + kVlanOffset, Big16(kEtherTypeVlan));
   store(start + kVlanOffset + sizeof(Big16), Big16(vlan));
   return true;
+}
+
+// The kernel's frames can wait in their interface, whereas the router's own replies and probes are
+// lost at a full ring, so half of it is kept for those. A port takes only half of the remaining
+// room, which leaves some for the next port.
+unsigned room_for_kernel(const rte_ring& ring) noexcept {
+  const unsigned kept = ::rte_ring_get_capacity(&ring) / 2;
+  return std::min((std::max(::rte_ring_free_count(&ring), kept) - kept + 1) / 2, kBurst);
 }
 
 }  // namespace
@@ -144,7 +153,7 @@ bool HostTraffic::write(std::uint16_t port, const rte_mbuf& frame,
 HostTraffic::Taken HostTraffic::from_kernel(std::uint16_t port) noexcept {
   const auto& worker = *options_.workers[options_.ports->kernel_sender[port]];
   const auto& facts = options_.ports->port[port];
-  const auto room = std::min(::rte_ring_free_count(worker.rings.transmit), kBurst);
+  const auto room = room_for_kernel(*worker.rings.transmit);
   std::array<rte_mbuf*, kBurst> frames;
   if (room == 0 || ::rte_pktmbuf_alloc_bulk(options_.mempool, frames.data(), room) != 0)
     return Taken::kNoRoom;

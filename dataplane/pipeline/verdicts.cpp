@@ -287,7 +287,10 @@ void answer_echo(Lane& lane, const Burst& burst, unsigned i) noexcept {
 void flush_host(Lane& lane) noexcept {
   const unsigned n = std::exchange(lane.for_host_count, 0);
   if (n == 0) return;
-  const auto party = [&](const rte_mbuf& frame) {
+  // A flood from very many addresses could fill the ring, so the last places are shared by port.
+  constexpr unsigned kSharedByPort = 16;
+  const auto party = [&](const rte_mbuf& frame) -> std::uint32_t {
+    if (rte_ring_free_count(lane.config.exits.to_host) < kSharedByPort) return port_of(lane, frame);
     return party_of_address(FrameStart(frame_start(frame), frame.data_len).source,
                             lane.config.seed);
   };

@@ -234,6 +234,18 @@ TEST_F(Shares, TheRingToTheKernelKeepsRoomForOtherAddresses) {
   }
 }
 
+TEST_F(Shares, TheRingToTheKernelKeepsRoomForOtherPorts) {
+  Packet much = noisy(Id{});
+  Packet little = quiet(Id{}, kReceiver);
+  much.to_port = little.to_port = 53;
+  for (std::uint32_t address = 0; address < 4000; ++address) {
+    much.from = IpAddress::v4(Big32(0x0b000000 + address));
+    flood(much, 1);
+  }
+  flood(little, 3, kReceiver.port);
+  EXPECT_EQ(quiet_ones(world.outputs()), 3);
+}
+
 TEST_F(Shares, NobodySpendsTheTracesOfATenantByNamingIt) {
   flood(with_flags(World::message(kNoisy, World::agent_id(kReceiver)), message_flag::kTrace), 30);
   EXPECT_EQ(world.records().size(), 5U);
