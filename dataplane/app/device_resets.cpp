@@ -23,6 +23,8 @@ namespace {
 constexpr std::uint64_t kFirstResetPauseNs = kNsPerSecond;
 constexpr std::uint64_t kLongestResetPauseNs = 8 * kNsPerSecond;
 
+constexpr const char* kTransmitterHangs = "its transmitter hangs";
+
 bool waits_for_device(const OpenPort& port) noexcept {
   const auto is_missing = [](const auto& member) { return !member; };
   return port.dark || (port.bond && std::ranges::any_of(port.bond->members(), is_missing));
@@ -92,6 +94,10 @@ const char* DeviceResets::why_dead(std::uint16_t index) {
   const OpenPort* port = parts_.ports.at(index);
   if (port->dark) return nullptr;
   if (const char* why = port->why_dead()) return why;
+  // The members of a bond are reopened one by one, unless only one is there.
+  const auto nics = port->nics();
+  if (nics.size() == 1 && parts_.ports.must_reopen(index, nics.front().position))
+    return kTransmitterHangs;
   return attempts_[index].doubts_mac && parts_.ports.is_up(index) ? "it may have been reset"
                                                                   : nullptr;
 }
@@ -128,7 +134,9 @@ void DeviceResets::take_out_dead_members(std::uint16_t index) {
   OpenPort& port = *parts_.ports.at(index);
   for (std::size_t position = 0; position < port.bond->members().size(); ++position) {
     const BondMember* member = port.bond->members()[position].get();
-    const char* why = member != nullptr ? member->why_dead() : nullptr;
+    if (member == nullptr) continue;
+    const char* why =
+        parts_.ports.must_reopen(index, position) ? kTransmitterHangs : member->why_dead();
     if (why == nullptr || port.bond->member_ids().size() == 1) continue;
     spdlog::warn(
         "event=device_reset port={} member={} reason=\"{}\" effect=\"the bond runs without this "

@@ -1,5 +1,5 @@
-// Opens the devices that failed at startup, and reopens those that have asked for a reset
-// (io/card/reset_watch.hpp), have lost their kernel interface, or were enabled. The port gets a
+// Opens the devices that failed at startup, and reopens those that have asked for a reset, have a
+// hung transmitter (both in io/card), have lost their interface, or were enabled. The port gets a
 // stand-in without a link at once, so that it keeps its place and the control plane uses other
 // ways. The device is closed and opened on a thread of its own, because that can take seconds, and
 // again and again until it opens. Between two attempts, the ports can be changed as usual. A bond

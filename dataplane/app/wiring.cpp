@@ -216,7 +216,8 @@ Status Wiring::connect_receivers(const OpenPort& open) {
 
 Result<PortEgress> Wiring::way_to(const OpenPort& open, std::uint16_t from) {
   const auto& queues = open.plan.queues;
-  if (queues.own_tx(from)) return PortEgress{.tx_queue = queues.tx_queue_of(from)};
+  if (queues.own_tx(from))
+    return PortEgress{.tx_queue = queues.tx_queue_of(from), .paths = open.paths.get()};
   const auto to = queues.sender[from];
   auto ring = ring_between(transmit_, from, to);
   if (!ring) return std::unexpected(ring.error());

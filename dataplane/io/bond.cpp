@@ -11,10 +11,14 @@
 #include <utility>
 
 #include "config/bond_memory.hpp"
+#include "dataplane/io/buffer_room.hpp"
+#include "dataplane/io/device.hpp"
 #include "sluice/link/bond_state.hpp"
 
 namespace sluice::dataplane {
 namespace {
+
+static_assert(config::kMaxBondMembers <= kMaxTransmitters);
 
 constexpr std::uint64_t kFloodPerSecond = 1000;
 constexpr std::uint64_t kStaleCountNs = 3 * kNsPerSecond;
@@ -24,19 +28,29 @@ std::unexpected<Error> bond_failed(std::string_view what) {
               ErrorSource::kDataplane);
 }
 
+// The limit is that of the problem frames_missed, which a sum over all members could hide.
+std::uint32_t loss_flags(std::uint64_t received, std::uint64_t lost, std::uint64_t damaged) {
+  if (lost * 1000 <= received + lost) return 0;
+  return damaged * 2 > lost ? link::kMemberReceivesDamaged : link::kMemberOverflows;
+}
+
 }  // namespace
 
-Bond::Bond(const config::Port& wanted, Members members, std::size_t workers, const Mempools& pools)
+Bond::Bond(const config::Port& wanted, Members members, std::size_t workers, const Mempools& pools,
+           TransmitPaths& paths)
     : wanted_(wanted),
       members_(std::move(members)),
       places_(members_.size()),
+      paths_(paths),
+      workers_(workers),
       node_bytes_(config::bytes_on_node_of_member(wanted, workers)),
       pool_(pools.of(::rte_eth_dev_socket_id(member_ids().front()))),
       name_("net_bonding_" + wanted.name) {}
 
 Result<std::unique_ptr<Bond>> Bond::create(const config::Port& wanted, Members members,
-                                           std::size_t workers, const Mempools& pools) {
-  std::unique_ptr<Bond> bond(new Bond(wanted, std::move(members), workers, pools));
+                                           std::size_t workers, const Mempools& pools,
+                                           TransmitPaths& paths) {
+  std::unique_ptr<Bond> bond(new Bond(wanted, std::move(members), workers, pools, paths));
   if (auto ok = bond->make_device(); !ok) return std::unexpected(ok.error());
   for (const auto& member : bond->members_) {
     if (auto ok = member ? member->join(bond->id(), bond->node_bytes_) : Status(); !ok)
@@ -71,7 +85,6 @@ Status Bond::make_device() {
   lacp.slowrx_cb = BondMember::on_lacp_frame;  // turns the driver's state machines off
   if (code == 0) code = ::rte_eth_bond_8023ad_setup(id(), &lacp);
   if (code == 0) code = ::rte_eth_bond_link_monitoring_set(id(), kBondDriverTurnMs);
-  if (code == 0) code = ::rte_eth_bond_xmit_policy_set(id(), BALANCE_XMIT_POLICY_LAYER34);
   return code == 0 ? Status() : bond_failed("cannot configure the bond");
 }
 
@@ -137,12 +150,27 @@ Status Bond::admit(BondMember& member) const {
 
 std::unique_ptr<BondMember> Bond::exchange(std::size_t position,
                                            std::unique_ptr<BondMember> member) {
-  if (const auto& leaving = members_[position]) {
-    ::rte_eth_bond_8023ad_ext_distrib(id(), leaving->id(), 0);
+  if (const auto& leaving = members_[position])
     ::rte_eth_bond_8023ad_ext_collect(id(), leaving->id(), 0);
+  places_[position].received = 0;
+  places_[position].losses = {};
+  auto before = std::exchange(members_[position], std::move(member));
+  tell_workers();
+  return before;
+}
+
+void Bond::tell_workers() {
+  constexpr std::uint64_t kLongestSettleUs = 50'000;
+  const std::uint64_t ring_bits = 8 * workers_ * wanted_.descriptors * frame_bytes(wanted_.mtu);
+  MemberSet set;
+  std::uint64_t settle_us = 0;
+  for (std::size_t position = 0; position < members_.size(); ++position) {
+    if (!members_[position]) continue;
+    set.add(position, members_[position]->id(), is_active(position));
+    if (is_active(position))
+      settle_us = std::max(settle_us, ring_bits / std::max(places_[position].info.speed_mbps, 1U));
   }
-  places_[position].arrived = 0;
-  return std::exchange(members_[position], std::move(member));
+  paths_.set_members(set, static_cast<std::uint32_t>(std::min(settle_us, kLongestSettleUs)));
 }
 
 bool Bond::turn(int control, bool enabled, std::uint64_t now_ns) {
@@ -155,6 +183,7 @@ bool Bond::turn(int control, bool enabled, std::uint64_t now_ns) {
     // The firmware of a card may send frames of its own when it gets a link.
     if (report(i) && places_[i].info.state == link::BondState::kStandby) announces = true;
   }
+  tell_workers();
   return announces;
 }
 
@@ -178,6 +207,7 @@ void Bond::count(std::uint64_t now_ns) {
     const auto reading = members_[position] ? members_[position]->nic()->reading() : nullptr;
     if (!reading || reading->info.counted_ns + kStaleCountNs < now_ns) {
       control_->set_flooded(position, false);
+      place.info.flags &= link::kMemberStalled;
       continue;
     }
     if (place.counted_ns == reading->info.counted_ns) continue;
@@ -185,30 +215,30 @@ void Bond::count(std::uint64_t now_ns) {
     const DriverCounters& counters = reading->counters;
     place.info.received_frames = counters.received;
     place.info.sent_frames = counters.sent;
-    const std::uint64_t overflows = counters.losses.frames - counters.losses.damaged;
-    const auto before = std::exchange(place.arrived, counters.received + overflows);
-    control_->set_flooded(position, place.arrived >= before + kFloodPerSecond);
+    const auto received = counters.received - std::exchange(place.received, counters.received);
+    const Losses before = std::exchange(place.losses, counters.losses);
+    const std::uint64_t lost = counters.losses.frames - before.frames;
+    const std::uint64_t damaged = counters.losses.damaged - before.damaged;
+    control_->set_flooded(position, received + lost - damaged >= kFloodPerSecond);
+    place.info.flags &= link::kMemberStalled;
+    place.info.flags |= loss_flags(received, lost, damaged);
   }
 }
 
 // The driver forgets what it was told when a link goes down, however briefly. It is asked first,
-// because workers read these bits for each burst.
+// because workers read this bit for each burst.
 void Bond::obey(std::size_t position, std::uint64_t now_ns) {
   const BondMember& member = *members_[position];
   const int collects = control_->collects(position) ? 1 : 0;
-  const int distributes = control_->state(position) == link::BondState::kActive ? 1 : 0;
   if (::rte_eth_bond_8023ad_ext_collect_get(id(), member.id()) != collects)
     ::rte_eth_bond_8023ad_ext_collect(id(), member.id(), collects);
-  if (::rte_eth_bond_8023ad_ext_distrib_get(id(), member.id()) != distributes)
-    ::rte_eth_bond_8023ad_ext_distrib(id(), member.id(), distributes);
 
   const auto pdu = control_->due(position, now_ns);
   if (!pdu) return;
   rte_mbuf* frame = ::rte_pktmbuf_alloc(pool_);
   if (frame == nullptr) return;
   store(::rte_pktmbuf_append(frame, sizeof(LacpFrame)), lacp_frame(member.mac(), *pdu));
-  if (::rte_eth_bond_8023ad_ext_slowtx(id(), member.id(), frame) != 0)
-    return ::rte_pktmbuf_free(frame);
+  paths_.post(position, frame);
   control_->sent(position, now_ns);
 }
 
@@ -221,8 +251,12 @@ bool Bond::report(std::size_t position) {
   info.partner_priority = partner.port.system_priority;
   info.partner_key = partner.port.key;
   info.partner_port = partner.port.number;
+  const std::string_view word_before = state_word(info);
   const auto before = std::exchange(info.state, control_->state(position));
-  if (before == info.state) return false;
+  info.flags &= ~link::kMemberStalled;
+  if (info.state == link::BondState::kDown && has_link(position))
+    info.flags |= link::kMemberStalled;
+  if (word_before == state_word(info)) return false;
   const bool link_changed =
       before == link::BondState::kDown || info.state == link::BondState::kDown;
   if (link_changed && members_[position]) members_[position]->nic()->request_details();
@@ -232,7 +266,7 @@ bool Bond::report(std::size_t position) {
       !fails && (is_usable(info.state) || info.state == link::BondState::kNegotiating);
   spdlog::log(well ? spdlog::level::info : spdlog::level::warn,
               "event=bond_member port={} member={:?} state={} partner={}", wanted_.name,
-              wanted_.members[position], to_string(info.state),
+              wanted_.members[position], state_word(info),
               control_->partner(position) ? to_string(partner.port.system) : "none");
   return true;
 }

@@ -1,8 +1,8 @@
-// Several devices as one DPDK port, by DPDK's bonding driver. The driver spreads the frames over
-// the members by their addresses and UDP ports, and collects them from all; BondControl tells it
+// Several devices as one DPDK port. DPDK's bonding driver configures the members and collects their
+// frames; workers send to the members themselves (pipeline/egress_bond.cpp). BondControl tells both
 // which members to use. Active-backup runs in the driver's mode for LACP, too: in its own mode,
 // the driver would not empty the queues of the other members, and deliver old frames at a failover.
-// One thread at a time, except admit(). Workers send the LACP frames whenever they call the driver.
+// One thread at a time, except admit().
 #pragma once
 
 #include <rte_ethdev.h>
@@ -18,6 +18,7 @@
 #include "dataplane/io/bond_control.hpp"
 #include "dataplane/io/bond_member.hpp"
 #include "dataplane/io/mempools.hpp"
+#include "dataplane/pipeline/transmit_paths.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/link/status.hpp"
@@ -31,9 +32,10 @@ class Bond {
   // By position in ports[].members; null: the bond does without it.
   using Members = std::vector<std::unique_ptr<BondMember>>;
 
-  // At least one member must be there. `pools` must outlive the bond.
+  // At least one member must be there. `pools` and `paths` must outlive the bond.
   static Result<std::unique_ptr<Bond>> create(const config::Port& wanted, Members members,
-                                              std::size_t workers, const Mempools& pools);
+                                              std::size_t workers, const Mempools& pools,
+                                              TransmitPaths& paths);
   ~Bond();
   Bond(const Bond&) = delete;
   Bond& operator=(const Bond&) = delete;
@@ -57,6 +59,16 @@ class Bond {
   // Follows the members' links, and speaks LACP. Returns whether switches must be told where the
   // bond's MAC address is. `control`: see interface_request.hpp. A disabled bond uses no link.
   bool turn(int control, bool enabled, std::uint64_t now_ns);
+  // See BondControl::set_stalled(). Takes effect in the next turn.
+  void set_stalled(std::size_t position, bool stalled) noexcept {
+    if (control_) control_->set_stalled(position, stalled);
+  }
+  bool has_link(std::size_t position) const noexcept {
+    return control_ && control_->has_link(position);
+  }
+  bool is_active(std::size_t position) const noexcept {
+    return places_[position].info.state == link::BondState::kActive;
+  }
   // Takes the members' latest counters. Call this at least every second.
   void count(std::uint64_t now_ns);
   bool is_up() const noexcept;
@@ -66,12 +78,15 @@ class Bond {
  private:
   struct Place {
     link::BondMemberInfo info{.state = link::BondState::kDown};
-    std::uint64_t arrived = 0;  // frames at the last count, including lost ones
+    std::uint64_t received = 0;  // this and `losses` as of the last count
+    Losses losses;
     std::uint64_t counted_ns = 0;
   };
 
-  Bond(const config::Port& wanted, Members members, std::size_t workers, const Mempools& pools);
+  Bond(const config::Port& wanted, Members members, std::size_t workers, const Mempools& pools,
+       TransmitPaths& paths);
   Status make_device();
+  void tell_workers();
   void listen(std::size_t position, int control, bool enabled, std::uint64_t now_ns);
   void obey(std::size_t position, std::uint64_t now_ns);
   bool report(std::size_t position);
@@ -79,6 +94,8 @@ class Bond {
   config::Port wanted_;  // at the start
   Members members_;
   std::vector<Place> places_;
+  TransmitPaths& paths_;
+  std::size_t workers_;
   std::uint64_t node_bytes_;  // for each member
   rte_mempool* pool_;         // near the first member
   std::string name_;          // of the device

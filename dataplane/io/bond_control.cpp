@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sluice/base/clock.hpp"
+#include "sluice/link/bond_state.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -65,6 +66,7 @@ bool BondControl::decide(std::uint64_t now_ns) noexcept {
   choose_group(now_ns);
   for (Member& member : members_)
     follow_partner(member, now_ns);
+  leave_stalled();
   const bool carries = std::ranges::count(members_, link::BondState::kActive, &Member::state) != 0;
   if (carries) trying_since_ns_ = now_ns;
   const auto before = std::exchange(carrier_, carries ? group_ : std::nullopt);
@@ -76,11 +78,23 @@ bool BondControl::choose_active() noexcept {
   using enum link::BondState;
   for (Member& member : members_)
     if (!member.link || member.state != kActive) member.state = member.link ? kStandby : kDown;
+  leave_stalled();
   if (std::ranges::count(members_, kActive, &Member::state) != 0) return false;
   const auto next = std::ranges::find(members_, kStandby, &Member::state);
   if (next == members_.end()) return false;
   next->state = kActive;
   return true;
+}
+
+// The last member stays, because some of its queues may still work. With LACP, a stalled member
+// keeps accepting frames, because it may be unable to tell its partner to stop.
+void BondControl::leave_stalled() noexcept {
+  const bool has_other = std::ranges::any_of(
+      members_, [](const Member& member) { return is_usable(member.state) && !member.stalled; });
+  for (Member& member : members_) {
+    if (member.stalled && (has_other || !is_usable(member.state)))
+      member.state = link::BondState::kDown;
+  }
 }
 
 void BondControl::forget_silent(std::uint64_t now_ns) noexcept {

@@ -29,12 +29,17 @@ class BondControl {
   void set_flooded(std::size_t member, bool flooded) noexcept {
     members_[member].flooded = flooded;
   }
+  // A member whose transmitter has stalled is down, unless it is usable and none can replace it.
+  void set_stalled(std::size_t member, bool stalled) noexcept {
+    members_[member].stalled = stalled;
+  }
 
   // Returns true if frames now reach the network at another place: through another active member,
   // or through another partner.
   bool decide(std::uint64_t now_ns) noexcept;
 
   link::BondState state(std::size_t member) const noexcept { return members_[member].state; }
+  bool has_link(std::size_t member) const noexcept { return members_[member].link; }
   // A member may have to accept frames before it sends any (kActive).
   bool collects(std::size_t member) const noexcept;
   const std::optional<LacpEnd>& partner(std::size_t member) const noexcept {
@@ -51,6 +56,7 @@ class BondControl {
     link::BondState state = link::BondState::kDown;
     bool link = false;
     bool flooded = false;
+    bool stalled = false;
     std::uint64_t link_since_ns = 0;
     std::optional<LacpEnd> partner;
     std::uint64_t heard_ns = 0;
@@ -65,6 +71,7 @@ class BondControl {
   };
 
   bool choose_active() noexcept;
+  void leave_stalled() noexcept;
   void forget_silent(std::uint64_t now_ns) noexcept;
   std::optional<LacpPort> group_of(const Member& member) const noexcept;
   void give_up_group() noexcept;

@@ -173,7 +173,8 @@ Status OpenPort::find_devices() {
     }
   }
   if (first_device_.empty() || !is_bond(wanted)) return last;
-  auto made = Bond::create(wanted, std::move(members), options_.worker_nodes.size(), pools_);
+  auto made =
+      Bond::create(wanted, std::move(members), options_.worker_nodes.size(), pools_, *paths);
   if (!made) return std::unexpected(made.error());
   bond = std::move(*made);
   id = bond->id();

@@ -27,6 +27,7 @@
 #include "dataplane/io/mempools.hpp"
 #include "dataplane/io/packet/offload.hpp"
 #include "dataplane/io/wires.hpp"
+#include "dataplane/pipeline/transmit_paths.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/wire/inet.hpp"
 
@@ -120,6 +121,8 @@ struct OpenPort {
   unsigned tap_index = 0;
   int tap_fd = -1;  // owned by the driver; set by start()
   bool gone = false;
+  const std::unique_ptr<TransmitPaths> paths =
+      std::make_unique<TransmitPaths>(wanted.members.size());
   std::unique_ptr<Bond> bond;    // if the port has members; `id` is then the bond's
   QueueInterrupts interrupts;    // set by start()
   bool dark = false;             // a stand-in, without a link, for a device that is not open

@@ -60,9 +60,14 @@ void Ports::publish_open_error(std::uint16_t index) {
 
 void Ports::publish_reading(const Nic& nic, std::uint16_t index, std::size_t position) {
   const auto reading = nic.reading();
-  if (std::exchange(published_[nic.dpdk_port()], reading) == reading) return;
   link::NicSlot& slot = nics_.nic[nic.dpdk_port()];
+  const link::TransmitterInfo transmitter = transmitter_info(index, position);
+  const bool is_new = std::exchange(published_[nic.dpdk_port()], reading) != reading;
+  if (!is_new && transmitter.state == slot.info.transmitter.state) return;
+  if (nic.is_physical() && reading->info.counted_ns != slot.info.counted_ns)
+    count_transmitted(index, position, reading->counters);
   link::NicInfo info = reading->info;
+  info.transmitter = transmitter;
   info.port = static_cast<std::uint8_t>(index);
   info.position = static_cast<std::uint8_t>(position);
   const std::string refusal = info.refused.get();

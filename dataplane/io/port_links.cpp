@@ -83,6 +83,7 @@ std::vector<LinkChange> Ports::poll_links() {
   std::uint32_t up = 0;
   for (std::uint16_t index = 0; index < table_.count; ++index) {
     if (!ports_[index]) continue;
+    watch_transmitters(index, monotonic_ns());
     auto now = ask_link(index);
     if (!ports_[index]->wanted.enabled) now = {index, false, 0};
     const std::uint32_t bit = std::uint32_t{1} << index;

@@ -157,6 +157,7 @@ void Ports::forget(std::uint16_t index, const OpenPort& port) {
   status_.port_health[index] = {};
   nics_.port[index] = {};
   announcing_[index] = {};
+  transmitters_[index] = {};
 }
 
 Status Ports::start() {

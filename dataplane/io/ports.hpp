@@ -12,6 +12,7 @@
 #include <memory>
 #include <vector>
 
+#include "dataplane/io/card/transmit_watch.hpp"
 #include "dataplane/io/mempools.hpp"
 #include "dataplane/io/open_port.hpp"
 #include "dataplane/io/placement.hpp"
@@ -80,6 +81,10 @@ class Ports {
     return (table_.up.load(std::memory_order_relaxed) >> port & 1) != 0;
   }
   bool all_up() const noexcept;  // except for ports that are disabled or not open
+  // Whether the transmitter of the port's NIC, or of a bond member, has hung for long enough.
+  bool must_reopen(std::uint16_t port, std::size_t position) const noexcept {
+    return transmitters_[port][position].must_reopen();
+  }
   // Requests the drivers' counters, such as those of lost frames. Call this every second.
   void poll_counters();
   // Call this after NicEvents::reading_ready.
@@ -97,6 +102,9 @@ class Ports {
   Status check_network() const;
   void publish_open_error(std::uint16_t index);
   void publish_reading(const Nic& nic, std::uint16_t index, std::size_t position);
+  void watch_transmitters(std::uint16_t index, std::uint64_t now_ns);
+  void count_transmitted(std::uint16_t index, std::size_t position, const DriverCounters& counters);
+  link::TransmitterInfo transmitter_info(std::uint16_t index, std::size_t position) const;
 
   PortsOptions options_;
   link::StatusRegion& status_;
@@ -112,6 +120,7 @@ class Ports {
     std::uint64_t next_ns = 0;
   };
   std::array<Announcing, kMaxPorts> announcing_;
+  std::array<std::array<TransmitWatch, kMaxTransmitters>, kMaxPorts> transmitters_;
 };
 
 }  // namespace sluice::dataplane

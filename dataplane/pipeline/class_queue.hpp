@@ -40,22 +40,25 @@ class alignas(kCacheLineBytes) ClassQueue {
   bool empty() const noexcept { return size_ == 0; }
   // Returns whether push() would reject a new frame of this class and owner.
   bool refuses(unsigned traffic_class, std::uint32_t owner = 0) const noexcept {
-    return size_ == limit_ && loser(traffic_class, owner) == kNone;
+    return size_ >= limit_ && loser(traffic_class, owner) == kNone;
   }
 
   // Adds a frame. If the queue is at its limit, returns the frame to drop, which may be the new
   // one; otherwise null.
   rte_mbuf* push(rte_mbuf* frame, unsigned traffic_class, std::uint32_t owner = 0) noexcept {
     rte_mbuf* out = nullptr;
-    if (size_ == limit_) {
+    if (size_ >= limit_) {
       const Index line = loser(traffic_class, owner);
       if (line == kNone) return frame;
-      const unsigned lowest = line_[line].lowest();
-      out = remove(line, lowest, node_[line_[line].oldest[lowest]].previous);
+      out = remove_least(line);
     }
     add(frame, traffic_class, line_of(owner));
     return out;
   }
+  // After lowering the limit, call shed() until it returns null.
+  void set_limit(std::uint32_t limit) noexcept { limit_ = std::min(limit, kLimit); }
+  // Returns a frame to drop if the queue is above its limit; otherwise null.
+  rte_mbuf* shed() noexcept { return size_ > limit_ ? remove_least(lengths_.first()) : nullptr; }
 
   // Copies the next frames to `out` without removing them: up to n, and of each line only those of
   // one turn. Returns 0 only if the queue is empty.
@@ -85,10 +88,12 @@ class alignas(kCacheLineBytes) ClassQueue {
       remove(at, best, line.oldest[best]);
     }
   }
-  // Returns a frame that pop() has just removed to the front of its class.
-  void put_back(rte_mbuf* frame, unsigned traffic_class, std::uint32_t owner = 0) noexcept {
-    const Index line = line_of(owner);
-    line_[line].oldest[traffic_class] = add(frame, traffic_class, line);
+  // Removes the next frame. The queue must not be empty.
+  rte_mbuf* take() noexcept {
+    rte_mbuf* frame = nullptr;
+    front(&frame, 1);
+    pop(1);
+    return frame;
   }
 
  private:
@@ -174,7 +179,7 @@ class alignas(kCacheLineBytes) ClassQueue {
     if (empty() || (owner & kUrgent) != 0) turn_ = at;
     return at;
   }
-  Index add(rte_mbuf* frame, unsigned traffic_class, Index to) noexcept {
+  void add(rte_mbuf* frame, unsigned traffic_class, Index to) noexcept {
     const Index at = std::exchange(free_, node_[free_].next);
     node_[at].frame = frame;
     node_[at].bytes = static_cast<std::uint16_t>(
@@ -185,7 +190,11 @@ class alignas(kCacheLineBytes) ClassQueue {
     link(node_, at, line.oldest[traffic_class]);
     lengths_.add(to);
     ++size_;
-    return at;
+  }
+  // Removes the newest frame of the line's lowest class.
+  rte_mbuf* remove_least(Index line) noexcept {
+    const unsigned lowest = line_[line].lowest();
+    return remove(line, lowest, node_[line_[line].oldest[lowest]].previous);
   }
   rte_mbuf* remove(Index from, unsigned traffic_class, Index at) noexcept {
     Line& line = line_[from];

@@ -1,7 +1,11 @@
 #include "dataplane/pipeline/egress.hpp"
 
+#include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <rte_ring.h>
+
+#include <algorithm>
+#include <atomic>
 
 #include "dataplane/table/party.hpp"
 
@@ -70,52 +74,61 @@ std::uint64_t sum_bytes(rte_mbuf* const* frames, unsigned n) noexcept {
 
 Egress::Egress(const PortTable& ports, const std::array<PortEgress, kMaxPorts>& ways,
                link::WorkerCounters& counters)
-    : ports_(ports), counters_(counters), reachable_(reachable_ports(ways)), ways_(ways) {
-  direct_ = direct_ports();
-  for (unsigned port = 0; port < kMaxPorts; ++port) {
-    // lint: allow allocation: at creation
-    if (ways_[port].exists()) queue_[port] = std::make_unique<ClassQueue>();
-  }
+    : ports_(ports), counters_(counters), tsc_hz_(rte_get_tsc_hz()) {
+  PortChange first;
+  first.prepare(ways);
+  change(first);
 }
 
 void Egress::change(PortChange& change) noexcept {
+  direct_ = bonds_ = 0;
   for (unsigned port = 0; port < kMaxPorts; ++port) {
-    const bool stays = change.ways[port].exists();
-    if (!stays && (backlogged_ >> port & 1) != 0) drop_port(port, DropReason::kPortDown);
-    if (stays != (queue_[port] != nullptr)) std::swap(queue_[port], change.queues[port]);
+    const PortEgress& way = change.ways[port];
+    const bool stays = way == ways_[port] && backlog_[port] != nullptr &&
+                       backlog_[port]->outlets().size() == Backlog::outlets_for(way);
+    if (!stays) {
+      leave_port(port, DropReason::kPortDown);
+      std::swap(backlog_[port], change.backlogs[port]);
+    }
+    if (way.tx_queue != kNoQueue) (Backlog::is_bond(way) ? bonds_ : direct_) |= 1U << port;
   }
   ways_ = change.ways;
   reachable_ = reachable_ports(ways_);
-  direct_ = direct_ports();
 }
 
-std::uint32_t Egress::direct_ports() const noexcept {
-  std::uint32_t ports = 0;
-  for (unsigned port = 0; port < kMaxPorts; ++port)
-    ports |= std::uint32_t{own_queue(port) && !ports_.port[port].bond} << port;
-  return ports;
+// Passes the frames to the driver of the port or of one of its members, and returns how many of the
+// first ones it has accepted.
+unsigned Egress::give(std::uint16_t dpdk_port, unsigned port, rte_mbuf** frames,
+                      unsigned n) noexcept {
+  unsigned sent =
+      rte_eth_tx_burst(dpdk_port, ways_[port].tx_queue, frames, static_cast<std::uint16_t>(n));
+  // A transmit callback that sends frames itself leaves null pointers (io/packet/offload.cpp).
+  while (sent < n && frames[sent] == nullptr)
+    ++sent;
+  return sent;
 }
 
-// Passes the frames, `bytes` long in total, to the driver or to another worker's ring. Returns how
-// many were accepted; these are then the first of `frames` and of their `tags`. Only frames passed
-// to the driver are counted as sent by the port.
-unsigned Egress::transmit(unsigned port, rte_mbuf** frames, std::uint32_t* tags, unsigned n,
-                          std::uint64_t bytes) noexcept {
-  unsigned sent = 0;
-  if ((direct_ >> port & 1) != 0) {
-    sent = rte_eth_tx_burst(ports_.port[port].dpdk_port, ways_[port].tx_queue, frames,
-                            static_cast<std::uint16_t>(n));
-    // A transmit callback that sends frames itself leaves null pointers (io/packet/offload.cpp).
-    while (sent < n && frames[sent] == nullptr)
-      ++sent;
-  } else if (own_queue(port)) {
-    sent = offer_to_bond(port, frames, tags, n);
-  } else {
-    return pass_on(port, frames, n);
-  }
+// A driver has accepted the first of n frames, which were `bytes` long in total.
+void Egress::count_transmitted(unsigned port, rte_mbuf* const* frames, unsigned sent, unsigned n,
+                               std::uint64_t bytes) noexcept {
   link::PortCounters& counters = counters_.port[port];
   link::add(counters.egress_frames, sent);
   link::add(counters.egress_bytes, bytes - sum_bytes(frames + sent, n - sent));
+}
+
+// Passes new frames to a driver or to another worker's ring, unless older ones wait for it. Returns
+// how many were accepted; the others are then the last of `frames` and of their `tags`.
+inline unsigned Egress::offer(unsigned port, rte_mbuf** frames, std::uint32_t* tags, unsigned n,
+                              std::uint64_t bytes) noexcept {
+  unsigned sent = 0;
+  if (((direct_ & ~backlogged_) >> port & 1) != 0) {
+    sent = give(ports_.port[port].dpdk_port, port, frames, n);
+  } else if (is_bond(port)) {
+    sent = offer_to_bond(port, frames, tags, n);
+  } else {
+    return (backlogged_ >> port & 1) != 0 ? 0 : pass_on(port, frames, n);
+  }
+  count_transmitted(port, frames, sent, n, bytes);
   return sent;
 }
 
@@ -130,29 +143,6 @@ unsigned Egress::pass_on(unsigned port, rte_mbuf** frames, unsigned n) noexcept 
   return taken;
 }
 
-// If one member is congested, the driver still sends the frames of the others, and writes those
-// that it refuses over the end of the array, sorted by member. This function restores their order
-// and finds their tags, for which each frame carries its position.
-unsigned Egress::offer_to_bond(unsigned port, rte_mbuf** frames, std::uint32_t* tags,
-                               unsigned n) noexcept {
-  for (unsigned i = 0; i < n; ++i)
-    frames[i]->hash.usr = i;
-  const unsigned sent = rte_eth_tx_burst(ports_.port[port].dpdk_port, ways_[port].tx_queue, frames,
-                                         static_cast<std::uint16_t>(n));
-  if (sent == n) return sent;
-  std::array<rte_mbuf*, 2 * kMaxBurst> refused{};  // by position
-  for (unsigned i = sent; i < n; ++i)
-    if (frames[i] != nullptr) refused[frames[i]->hash.usr] = frames[i];
-  unsigned end = n;
-  for (unsigned i = n; i-- > 0;) {
-    if (refused[i] == nullptr) continue;
-    frames[--end] = refused[i];
-    frames[end]->hash.usr = tags[i];
-    std::swap(tags[i], tags[end]);
-  }
-  return end;
-}
-
 void Egress::flush_port(unsigned port, Tally& tally) noexcept {
   Buffer& buffer = buffer_[port];
   const std::uint32_t n = buffer.count;
@@ -163,9 +153,7 @@ void Egress::flush_port(unsigned port, Tally& tally) noexcept {
     for (std::uint32_t i = 0; i < n; ++i)
       buffer.frame[i]->hash.usr = tags[i];
   }
-  std::uint32_t sent = 0;
-  if ((backlogged_ >> port & 1) == 0) [[likely]]
-    sent = transmit(port, buffer.frame.data(), tags.data(), n, sum_of(buffer.bytes));
+  const unsigned sent = offer(port, buffer.frame.data(), tags.data(), n, sum_of(buffer.bytes));
   if (through) [[unlikely]] {
     for (std::uint32_t i = 0; i < sent; ++i)
       tally.of(role_of(tags[i])) -= 1;  // the other worker will count the frame
@@ -179,12 +167,34 @@ void Egress::flush_port(unsigned port, Tally& tally) noexcept {
   buffer.bytes = Words{};
 }
 
+bool Egress::has_no_room(const Adjacency& way, std::uint16_t udp_ports,
+                         const Envelope& envelope) noexcept {
+  Backlog& backlog = *backlog_[way.port];
+  const unsigned member = is_bond(way.port) ? backlog.member_of[member_bucket(way, udp_ports)] : 0;
+  if (!backlog.outlets()[member].queue.refuses(envelope.traffic_class(), envelope.tenant.get()))
+    return false;
+  count_overflow(way.port, member);
+  return true;
+}
+
 void Egress::wait(unsigned port, rte_mbuf* frame) noexcept {
   backlogged_ |= 1u << port;
   link::add(counters_.port[port].egress_queued, 1);
+  enqueue(port, frame);
+}
+
+void Egress::enqueue(unsigned port, rte_mbuf* frame) noexcept {
+  const unsigned member = is_bond(port) ? member_for(port, *frame) : 0;
   const Place place = place_of(*frame);
-  rte_mbuf* out = queue_[port]->push(frame, place.traffic_class, place.owner);
-  if (out != nullptr) lose(out, port, DropReason::kEgressFull);
+  ClassQueue& queue = backlog_[port]->outlets()[member].queue;
+  rte_mbuf* out = queue.push(frame, place.traffic_class, place.owner);
+  if (out == nullptr) return;
+  count_overflow(port, member);
+  lose(out, port, DropReason::kEgressFull);
+}
+
+void Egress::count_overflow(unsigned port, unsigned member) noexcept {
+  if (QueueProgress* report = progress(port, member)) link::add(report->dropped, 1);
 }
 
 // Drops a frame. `port` is kNoPort if the frame is for a port that is not in the port table.
@@ -223,15 +233,20 @@ void Egress::count_sent(std::uint32_t tag) noexcept {
   }
 }
 
+// Several ports can share the ring to another worker, so they take turns at being the first.
 bool Egress::drain_all() noexcept {
+  for (std::uint32_t left = bonds_; left != 0; left &= left - 1)
+    follow_bond(static_cast<unsigned>(std::countr_zero(left)));
   const std::uint32_t up = ports_.up.load(std::memory_order_relaxed);
+  const unsigned first = first_drained_;
   bool some = false;
-  for (std::uint32_t left = backlogged_; left != 0; left &= left - 1) {
-    const auto port = static_cast<unsigned>(std::countr_zero(left));
-    if ((up >> port & 1) != 0) {
-      some = drain_port(port) || some;
-    } else {
+  for (auto left = std::rotr(backlogged_, static_cast<int>(first)); left != 0; left &= left - 1) {
+    const unsigned port = (first + static_cast<unsigned>(std::countr_zero(left))) % kMaxPorts;
+    if ((up >> port & 1) == 0) {
       drop_port(port, DropReason::kPortDown);
+      some = true;
+    } else if (drain_port(port)) {
+      if (!own_queue(port) && first_drained_ == first) first_drained_ = (port + 1) % kMaxPorts;
       some = true;
     }
   }
@@ -239,47 +254,104 @@ bool Egress::drain_all() noexcept {
 }
 
 bool Egress::drain_port(unsigned port) noexcept {
-  ClassQueue& queue = *queue_[port];
-  const bool own = own_queue(port);
+  const auto outlets = backlog_[port]->outlets();
   bool some = false;
-  while (!queue.empty()) {
-    std::array<rte_mbuf*, kMaxBurst> frames;
-    std::array<std::uint32_t, kMaxBurst> tags;
-    const unsigned n = queue.front(frames.data(), kMaxBurst);
-    for (unsigned i = 0; i < n; ++i)
-      tags[i] = frames[i]->hash.usr;
-    const unsigned sent =
-        transmit(port, frames.data(), tags.data(), n, sum_bytes(frames.data(), n));
-    // A bond may have left other frames than the last ones.
-    const unsigned taken_out = sent != 0 && ports_.port[port].bond ? n : sent;
-    queue.pop(taken_out);
-    for (unsigned i = taken_out; i-- > sent;) {
-      const Place place = place_of(*frames[i]);
-      queue.put_back(frames[i], place.traffic_class, place.owner);
-    }
-    for (unsigned i = 0; own && i < sent; ++i)
-      count_sent(tags[i]);
-    some = some || sent != 0;
-    if (sent < n) return some;
+  bool is_empty = true;
+  for (unsigned member = 0; member < outlets.size(); ++member) {
+    const ClassQueue& queue = outlets[member].queue;
+    if (queue.empty()) continue;
+    spare_buffers(port, member);
+    if (!is_bond(port) || is_open(port, member)) some = drain_outlet(port, member) || some;
+    is_empty = is_empty && queue.empty();
   }
-  backlogged_ &= ~(1u << port);
+  if (is_empty) backlogged_ &= ~(1u << port);
   return some;
 }
 
+bool Egress::drain_outlet(unsigned port, unsigned member) noexcept {
+  ClassQueue& queue = backlog_[port]->outlets()[member].queue;
+  bool some = false;
+  for (bool accepts = true; accepts && !queue.empty();) {
+    std::array<rte_mbuf*, kMaxBurst> frames;
+    std::array<std::uint32_t, kMaxBurst> tags;
+    const unsigned n = queue.front(frames.data(), kMaxBurst);
+    unsigned sent = 0;
+    if (own_queue(port)) {
+      for (unsigned i = 0; i < n; ++i)
+        tags[i] = frames[i]->hash.usr;
+      const std::uint64_t bytes = sum_bytes(frames.data(), n);
+      sent = is_bond(port) ? give_to_member(port, member, frames.data(), n)
+                           : give(ports_.port[port].dpdk_port, port, frames.data(), n);
+      count_transmitted(port, frames.data(), sent, n, bytes);
+      for (unsigned i = 0; i < sent; ++i)
+        count_sent(tags[i]);
+    } else {
+      sent = pass_on(port, frames.data(), n);
+    }
+    queue.pop(sent);
+    some = some || sent != 0;
+    accepts = sent == n;
+  }
+  note_offer(port, member, some);
+  return some;
+}
+
+// Time in which the worker did not run counts for at most a tenth of a second.
+void Egress::note_offer(unsigned port, unsigned member, bool accepted) noexcept {
+  QueueProgress* report = progress(port, member);
+  if (report == nullptr) return;
+  Outlet& outlet = backlog_[port]->outlets()[member];
+  if (accepted) {
+    outlet.forget_stall();
+  } else {
+    const std::uint64_t now_tsc = rte_rdtsc();
+    const std::uint64_t before_tsc = std::exchange(outlet.refused_tsc, now_tsc);
+    if (before_tsc != 0) outlet.stalled_tsc += std::min(now_tsc - before_tsc, tsc_hz_ / 10);
+  }
+  // Relaxed: no other data depends on these values.
+  std::atomic_ref(report->stalled_tsc).store(outlet.stalled_tsc, std::memory_order_relaxed);
+  std::atomic_ref(report->refused_tsc).store(outlet.refused_tsc, std::memory_order_relaxed);
+}
+
+// All ports receive into the same buffers. When few are left, a queue keeps only one burst.
+void Egress::spare_buffers(unsigned port, unsigned member) noexcept {
+  constexpr unsigned kShareOfPool = 16;
+  constexpr unsigned kCountsPerSecond = 1000;  // counting reads the caches of all cores
+  Outlet& outlet = backlog_[port]->outlets()[member];
+  if (outlet.queue.size() < kMaxBurst) return;
+  const std::uint64_t now_tsc = rte_rdtsc();
+  if (now_tsc - outlet.pool_counted_tsc < tsc_hz_ / kCountsPerSecond) return;
+  outlet.pool_counted_tsc = now_tsc;
+  rte_mbuf* next = nullptr;
+  outlet.queue.front(&next, 1);
+  const bool is_scarce = rte_mempool_avail_count(next->pool) < next->pool->size / kShareOfPool;
+  outlet.queue.set_limit(is_scarce ? kMaxBurst : ClassQueue::kLimit);
+  while (rte_mbuf* frame = outlet.queue.shed()) {
+    count_overflow(port, member);
+    lose(frame, port, DropReason::kEgressFull);
+  }
+}
+
 void Egress::drop_port(unsigned port, DropReason reason) noexcept {
-  ClassQueue& queue = *queue_[port];
-  while (!queue.empty()) {
-    rte_mbuf* frame = nullptr;
-    queue.front(&frame, 1);
-    queue.pop(1);
-    lose(frame, port, reason);
+  for (Outlet& outlet : backlog_[port]->outlets()) {
+    while (!outlet.queue.empty())
+      lose(outlet.queue.take(), port, reason);
+    if (outlet.control == nullptr) outlet.forget_stall();
   }
   backlogged_ &= ~(1u << port);
 }
 
+// A bond without a link still needs its LACP frames, so only this function drops them.
+void Egress::leave_port(unsigned port, DropReason reason) noexcept {
+  if (backlog_[port] == nullptr) return;
+  for (Outlet& outlet : backlog_[port]->outlets())
+    rte_pktmbuf_free(std::exchange(outlet.control, nullptr));
+  drop_port(port, reason);
+}
+
 void Egress::drop_all() noexcept {
-  for (std::uint32_t left = backlogged_; left != 0; left &= left - 1)
-    drop_port(static_cast<unsigned>(std::countr_zero(left)), DropReason::kShutdown);
+  for (unsigned port = 0; port < kMaxPorts; ++port)
+    leave_port(port, DropReason::kShutdown);
 }
 
 void Egress::send_complete(rte_mbuf** frames, unsigned n, bool foreign) noexcept {
@@ -306,9 +378,7 @@ void Egress::send_run(unsigned port, rte_mbuf** frames, unsigned n) noexcept {
   std::array<std::uint32_t, kMaxBurst> tags;
   for (unsigned i = 0; i < n; ++i)
     tags[i] = frames[i]->hash.usr;
-  unsigned sent = 0;
-  if ((backlogged_ >> port & 1) == 0)
-    sent = transmit(port, frames, tags.data(), n, sum_bytes(frames, n));
+  const unsigned sent = offer(port, frames, tags.data(), n, sum_bytes(frames, n));
   for (unsigned i = 0; own_queue(port) && i < sent; ++i)
     count_sent(tags[i]);
   for (unsigned i = sent; i < n; ++i)

@@ -1,6 +1,6 @@
 // Sends the frames of one worker. Each port has a buffer, which is sent after each burst.
-// If a port is congested, its frames wait in a class queue, which is emptied before newer frames
-// are sent. Whose a frame is, is read from it only then. While no port is congested, the queues
+// If a port or bond member is congested, its frames wait in a class queue, which is emptied before
+// newer frames are sent. A frame's owner is read only then. While no port is congested, the queues
 // cost nothing per message. If the transmit queue of a port belongs to another worker, the frames
 // go through that worker's ring. Worker only; never allocates after creation.
 //
@@ -19,8 +19,8 @@
 #include <memory>
 #include <utility>
 
+#include "dataplane/pipeline/backlog.hpp"
 #include "dataplane/pipeline/batch.hpp"
-#include "dataplane/pipeline/class_queue.hpp"
 #include "dataplane/pipeline/port_change.hpp"
 #include "dataplane/pipeline/ports.hpp"
 #include "dataplane/pipeline/tally.hpp"
@@ -69,10 +69,12 @@ class Egress {
   std::uint32_t usable_ports() const noexcept {
     return reachable_ & ports_.up.load(std::memory_order_relaxed);
   }
-  // Returns whether the port is so congested that this message would be dropped at once.
-  bool refuses(unsigned port, const Envelope& envelope) const noexcept {
-    return (backlogged_ >> port & 1) != 0 &&
-           queue_[port]->refuses(envelope.traffic_class(), envelope.tenant.get());
+  // Returns whether the port or bond member for this message is so congested that the message
+  // would be dropped at once. If so, the caller must drop it.
+  bool refuses(const Adjacency& way, std::uint16_t source_port, std::uint16_t destination_port,
+               const Envelope& envelope) noexcept {
+    return (backlogged_ >> way.port & 1) != 0 &&
+           has_no_room(way, static_cast<std::uint16_t>(source_port ^ destination_port), envelope);
   }
 
   // Adds a frame of length `bytes` to the buffer of `port`, which must be usable. The caller has
@@ -132,9 +134,10 @@ class Egress {
   void send_complete(rte_mbuf** frames, unsigned n, bool foreign) noexcept;
 
   // Sends frames from the class queues if the ports accept them, and drops the frames for ports
-  // whose link went down. Returns true if any frame left a queue.
+  // whose link went down. Also sends the bonds' LACP frames. Returns true if any frame left a
+  // queue.
   bool drain() noexcept {
-    if (backlogged_ == 0) [[likely]]
+    if ((backlogged_ | bonds_) == 0) [[likely]]
       return false;
     return drain_all();
   }
@@ -159,29 +162,56 @@ class Egress {
     return buffer_[port];
   }
   bool own_queue(unsigned port) const noexcept { return ways_[port].tx_queue != kNoQueue; }
-  std::uint32_t direct_ports() const noexcept;
-  unsigned transmit(unsigned port, rte_mbuf** frames, std::uint32_t* tags, unsigned n,
-                    std::uint64_t bytes) noexcept;
+  bool is_bond(unsigned port) const noexcept { return (bonds_ >> port & 1) != 0; }
+  // `member` is 0 for a port that is not a bond. Null if nobody watches the queue.
+  QueueProgress* progress(unsigned port, unsigned member) const noexcept {
+    const PortEgress& way = ways_[port];
+    return way.paths == nullptr ? nullptr : &way.paths->progress(member)[way.tx_queue];
+  }
+  unsigned give(std::uint16_t dpdk_port, unsigned port, rte_mbuf** frames, unsigned n) noexcept;
+  void count_transmitted(unsigned port, rte_mbuf* const* frames, unsigned sent, unsigned n,
+                         std::uint64_t bytes) noexcept;
+  unsigned offer(unsigned port, rte_mbuf** frames, std::uint32_t* tags, unsigned n,
+                 std::uint64_t bytes) noexcept;
   unsigned pass_on(unsigned port, rte_mbuf** frames, unsigned n) noexcept;
-  unsigned offer_to_bond(unsigned port, rte_mbuf** frames, std::uint32_t* tags,
-                         unsigned n) noexcept;
+  bool has_no_room(const Adjacency& way, std::uint16_t udp_ports,
+                   const Envelope& envelope) noexcept;
   void wait(unsigned port, rte_mbuf* frame) noexcept;
+  void enqueue(unsigned port, rte_mbuf* frame) noexcept;
+  void count_overflow(unsigned port, unsigned member) noexcept;
   void lose(rte_mbuf* frame, unsigned port, DropReason reason) noexcept;
   bool drain_all() noexcept;
   bool drain_port(unsigned port) noexcept;
+  bool drain_outlet(unsigned port, unsigned member) noexcept;
+  void note_offer(unsigned port, unsigned member, bool accepted) noexcept;
+  void spare_buffers(unsigned port, unsigned member) noexcept;
   void drop_port(unsigned port, DropReason reason) noexcept;
+  void leave_port(unsigned port, DropReason reason) noexcept;
   void count_sent(std::uint32_t tag) noexcept;
   void send_run(unsigned port, rte_mbuf** frames, unsigned n) noexcept;
+
+  // In egress_bond.cpp.
+  unsigned member_for(unsigned port, const rte_mbuf& frame) const noexcept;
+  void follow_bond(unsigned port) noexcept;
+  void send_controls(unsigned port, bool has_posts) noexcept;
+  void change_members(unsigned port, MemberSet members) noexcept;
+  bool is_open(unsigned port, unsigned member) noexcept;
+  unsigned give_to_member(unsigned port, unsigned member, rte_mbuf** frames, unsigned n) noexcept;
+  unsigned offer_to_bond(unsigned port, rte_mbuf** frames, std::uint32_t* tags,
+                         unsigned n) noexcept;
 
   const PortTable& ports_;
   link::WorkerCounters& counters_;
   std::uint32_t touched_ = 0;     // bit per port whose buffer is not empty
-  std::uint32_t backlogged_ = 0;  // bit per port whose class queue is not empty
-  std::uint32_t reachable_;
-  std::uint32_t direct_ = 0;  // bit per port that has a queue of this worker, and is no bond
+  std::uint32_t backlogged_ = 0;  // bit per port for which frames wait in a class queue
+  std::uint32_t reachable_ = 0;
+  std::uint32_t direct_ = 0;    // bit per port that has a queue of this worker, and is no bond
+  std::uint32_t bonds_ = 0;     // the same for bonds
+  unsigned first_drained_ = 0;  // the port with which drain_all() begins
+  std::uint64_t tsc_hz_;
   std::uint64_t wakeups_ = 0;
-  std::array<PortEgress, kMaxPorts> ways_;
-  std::array<std::unique_ptr<ClassQueue>, kMaxPorts> queue_;  // only for reachable ports
+  std::array<PortEgress, kMaxPorts> ways_{};
+  std::array<std::unique_ptr<Backlog>, kMaxPorts> backlog_;  // only for reachable ports
   std::array<Buffer, kMaxPorts> buffer_;
 };
 

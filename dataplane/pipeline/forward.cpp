@@ -127,13 +127,13 @@ void send_message(Lane& lane, const Burst& burst, unsigned i, const Target& targ
   if (frame->data_off + parsed.udp_offset() < headers) {
     return refuse(DropReason::kNoBuffer, TraceStage::kRewrite);
   }
+  const UdpPorts ports =
+      ports_towards(adjacency, target.udp_port, burst.state->message_port, envelope);
   // Checked before the message is changed, because a notice to the sender needs the original.
-  if (lane.egress.refuses(adjacency.port, envelope)) {
+  if (lane.egress.refuses(adjacency, ports.source, ports.destination, envelope)) {
     return refuse(DropReason::kEgressFull, TraceStage::kEgress);
   }
-  std::uint8_t* moved =
-      rewrite(start, parsed, adjacency,
-              ports_towards(adjacency, target.udp_port, burst.state->message_port, envelope));
+  std::uint8_t* moved = rewrite(start, parsed, adjacency, ports);
   set_frame(*frame, moved, static_cast<std::uint32_t>(headers + parsed.udp_bytes));
   if (is_traced(lane, i)) {
     trace_step(lane, i, {.stage = TraceStage::kRewrite, .verdict = Verdict::kForward});

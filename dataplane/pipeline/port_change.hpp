@@ -7,16 +7,23 @@
 #include <cstdint>
 #include <memory>
 
-#include "dataplane/pipeline/class_queue.hpp"
+#include "dataplane/pipeline/backlog.hpp"
 #include "dataplane/pipeline/ports.hpp"
 
 namespace sluice::dataplane {
 
 struct PortChange {
+  void prepare(const std::array<PortEgress, kMaxPorts>& next) {
+    ways = next;
+    for (unsigned port = 0; port < kMaxPorts; ++port) {
+      // lint: allow allocation: by the manager
+      if (ways[port].exists()) backlogs[port] = std::make_unique<Backlog>(ways[port]);
+    }
+  }
+
   std::array<PortEgress, kMaxPorts> ways{};
-  // Before the change: queues for ports that the worker could not reach until now. After it: the
-  // queues of ports that the worker no longer uses.
-  std::array<std::unique_ptr<ClassQueue>, kMaxPorts> queues;
+  // Before the change: one for each reachable port. After it: those that the worker does not use.
+  std::array<std::unique_ptr<Backlog>, kMaxPorts> backlogs;
   std::uint32_t fresh = 0;  // bit per port whose counters start at zero
 };
 

@@ -15,6 +15,8 @@ struct rte_ring;
 
 namespace sluice::dataplane {
 
+class TransmitPaths;
+
 inline constexpr std::uint16_t kNoPort = UINT16_MAX;
 
 struct PortFacts {
@@ -28,8 +30,8 @@ struct PortFacts {
   // RTE_ETH_TX_OFFLOAD_MBUF_FAST_FREE must not be enabled on any port, because shared payloads are
   // reference-counted.
   bool sends_segments = false;
-  // The driver of a bond may accept any frames of a burst, not only the first ones. It sends the
-  // frames of LACP only when it is called, so workers call it while idle, too.
+  // The driver of a bond answers marker frames only when it is called, so workers call it
+  // regularly.
   bool bond = false;
 };
 
@@ -54,8 +56,10 @@ struct PortEgress {
   std::uint16_t tx_queue = kNoQueue;
   rte_ring* through = nullptr;       // used without a tx_queue; if neither is set: unreachable
   std::uint16_t through_worker = 0;  // the worker that reads the ring `through`
+  TransmitPaths* paths = nullptr;    // only with a tx_queue; a bond must have them
 
   bool exists() const noexcept { return tx_queue != kNoQueue || through != nullptr; }
+  friend bool operator==(const PortEgress&, const PortEgress&) = default;
 };
 
 // Returns a bit for each port that the worker can reach.

@@ -48,19 +48,12 @@ Worker::Loop::Loop(const WorkerContext& context, std::unique_ptr<Pipeline> pipel
       pipeline_(std::move(pipeline)),
       polled_(context),
       burst_(context.burst),
-      clears_seen_(link::read(context.counters->clear_requests)),
-      reachable_(reachable_ports(context.egress)) {}
+      clears_seen_(link::read(context.counters->clear_requests)) {}
 
 void Worker::Loop::change_ports(const WorkerContext& context, std::uint32_t fresh) {
   next_ = std::make_unique<NextPorts>(Polled(context));
-  next_->change.ways = context.egress;
+  next_->change.prepare(context.egress);
   next_->change.fresh = fresh;
-  const std::uint32_t reachable = reachable_ports(context.egress);
-  for (unsigned port = 0; port < kMaxPorts; ++port) {
-    if (((reachable & ~reachable_) >> port & 1) != 0)
-      next_->change.queues[port] = std::make_unique<ClassQueue>();
-  }
-  reachable_ = reachable;
   offered_.store(next_.get(), std::memory_order_release);
   if (context_.waker != nullptr) context_.waker->wake();
 }
@@ -195,7 +188,7 @@ void Worker::Loop::account(std::uint64_t now_tsc) noexcept {
 
 void Worker::Loop::housekeep(std::uint64_t now_tsc) noexcept {
   take_ports();
-  for (const BondQueue& bond : polled_.bonds)  // makes the driver send the LACP frames that wait
+  for (const BondQueue& bond : polled_.bonds)  // makes the driver send its marker responses
     rte_eth_tx_burst(bond.dpdk_port, bond.queue, frames_.data(), 0);
   pipeline_->set_clock(now_tsc, realtime_ns());
   if (const std::uint64_t clears = link::read(counters_.clear_requests); clears != clears_seen_) {

@@ -102,7 +102,6 @@ class alignas(kCacheLineBytes) Worker::Loop {
 
   // Used by the manager.
   std::unique_ptr<NextPorts> next_;
-  std::uint32_t reachable_;  // bit per port to which the worker can send
   // While this is not null, `next_` belongs to the worker. Each side hands it over with a release
   // store, which pairs with the other side's acquire load.
   alignas(kCacheLineBytes) std::atomic<NextPorts*> offered_{nullptr};

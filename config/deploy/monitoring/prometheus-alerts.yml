@@ -142,6 +142,17 @@ groups:
             keeps failing'
           description: 'Run `sluice status` on the router. Remedy: check its cable and its port on the switch. This
             alert also fires if a member has failed more than three times in 15 minutes.'
+      - alert: SluiceBondMemberCongested
+        expr: 'max without (problem, level)
+          (max_over_time(sluice_health_problem_details{problem="member_congested"}[1m])) > 0 or on (job, instance) max
+          without (problem, level) (max_over_time(sluice_health_problems{problem="member_congested"}[1m])) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}, port {{ $labels.port }}, member {{ $labels.member }}: A member of a bond
+            keeps dropping frames, because it is given more than it can send'
+          description: 'Run `sluice status` on the router. Remedy: look for pause frames in `sluice port show`; one flow
+            uses one member, so spread the traffic over more agents, or use faster links.'
       - alert: SluiceFramesMissed
         expr: 'max without (problem, level) (sluice_health_problem_details{problem="frames_missed"}) > 0 or
           (rate(sluice_port_missed_frames_total[5m]) / (rate(sluice_port_missed_frames_total[5m]) +
@@ -159,8 +170,8 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }}: A port or one of its transmit queues has sent nothing for 3 s, although
-            frames are waiting'
+          summary: '{{ $labels.instance }}: A port, a bond member or a transmit queue has sent nothing for 3 s, although
+            frames wait'
           description: 'Run `sluice status` on the router. Remedy: look for pause frames and errors in `sluice port
             show`; if there are none, restart the dataplane.'
       - alert: SluiceNicUnresponsive

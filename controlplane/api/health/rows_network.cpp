@@ -64,6 +64,10 @@ std::pair<std::string, std::string> fault_of(const api::BondMember& member, cons
   const auto partner =
       fmt::format("{} (key {})", member.partner().system(), member.partner().key());
   if (state == "down") return {"has no link", remedy_for_link(member.device())};
+  if (state == "stalled") {
+    return {"is not used, because it does not transmit",
+            "see the problem port_stuck; the bond uses the member again when it has recovered"};
+  }
   if (state == "no-partner") {
     return {"has a link, but receives no LACP frames",
             "turn on LACP for its port on the switch, or set ports[].bond to active-backup"};
@@ -153,8 +157,50 @@ void member_flaps(const Facts& facts, Found& found) {
   }
 }
 
+void member_congested(const Facts& facts, Found& found) {
+  for (const auto& port : ports_of(facts)) {
+    for (int position = 0; position < port.bond().members_size(); ++position) {
+      const Trend unsent = device_trend(facts, "unsent", port, position);
+      const api::BondMember& member = port.bond().members(position);
+      if (!unsent.keeps_growing() || member.state() != "active" ||
+          transmitter_of(facts, port, position) != link::Transmitter::kWorking) {
+        continue;
+      }
+      found
+          .add("port " + port.name(),
+               fmt::format("member {} is congested: {} for it dropped in {} s", member.device(),
+                           counted(unsent.growth, "frame"), kTrendSeconds))
+          .labels = labels_of(port, member);
+    }
+  }
+}
+
+std::string remedy_for_damage(const api::Port& port) {
+  return "check the cable, the optical levels and the FEC mode: sluice port show " + port.name();
+}
+
+// The frames of the other members can hide the losses of one. Returns whether it has named any.
+bool members_miss_frames(const Facts& facts, const api::Port& port, Found& found) {
+  bool any = false;
+  for (const auto& member : port.bond().members()) {
+    const auto text = fmt::format("member {} loses more than 0.1 % of its frames", member.device());
+    const std::string check = "port " + port.name();
+    if (facts.recent[key_of("member_damaged", member.device())].holds()) {
+      found.add(check, text + ": they arrive damaged", remedy_for_damage(port)).labels = {
+          {"port", port.name()}};
+    } else if (facts.recent[key_of("member_overflows", member.device())].holds()) {
+      found.add(check, text + ": the receive queues overflow").labels = {{"port", port.name()}};
+    } else {
+      continue;
+    }
+    any = true;
+  }
+  return any;
+}
+
 void frames_missed(const Facts& facts, Found& found) {
   for (const auto& port : ports_of(facts)) {
+    if (members_miss_frames(facts, port, found)) continue;
     const Trend missed = facts.recent[key_of("missed", port.name())];
     const std::uint64_t all = missed.growth + facts.recent[key_of("frames", port.name())].growth;
     if (!missed.keeps_growing() || missed.growth * 1000 <= all) continue;
@@ -163,8 +209,7 @@ void frames_missed(const Facts& facts, Found& found) {
       found
           .add("port " + port.name(),
                fmt::format("{} of its frames arrive damaged", percent_text(damaged, all)),
-               "check the cable, the optical levels and the FEC mode: sluice port show " +
-                   port.name())
+               remedy_for_damage(port))
           .labels = {{"port", port.name()}};
       continue;
     }
@@ -177,12 +222,37 @@ void frames_missed(const Facts& facts, Found& found) {
   }
 }
 
+// Returns the cause and the remedy.
+std::pair<std::string, std::string> explain_stall(link::Transmitter state) {
+  if (state == link::Transmitter::kPaused) {
+    return {"the link partner keeps sending pause frames",
+            "find the cause on the switch, or set ports[].pause to off"};
+  }
+  if (state == link::Transmitter::kHung) {
+    return {"the transmitter hangs",
+            "the dataplane reopens the NIC, after up to 128 s if the hang keeps returning; in that "
+            "case, check for pause frames on the switch, and update or replace the NIC"};
+  }
+  return {"the device accepts no frames",
+          "check the interface, virtual machine or program at its other end"};
+}
+
 void port_stuck(const Facts& facts, Found& found) {
-  for (const auto& [port, core] : stuck_ports(facts)) {
-    found.add("port " + port,
-              core.empty()
-                  ? "is stuck: it has a link and frames are waiting, but it sends nothing"
-                  : fmt::format("the transmit queue of the worker on core {} is stuck", core));
+  for (const StuckPort& stuck : stuck_ports(facts)) {
+    const std::string check = "port " + stuck.port;
+    if (stuck.state == link::Transmitter::kUnknown) {
+      found.add(check, stuck.core.empty()
+                           ? "is stuck: it has a link and frames are waiting, but it sends nothing"
+                           : fmt::format("the transmit queue of the worker on core {} is stuck",
+                                         stuck.core));
+      continue;
+    }
+    const auto [cause, remedy] = explain_stall(stuck.state);
+    std::string text = "is stuck: it has a link, but sends nothing";
+    if (stuck.stalled_queues != 0 && stuck.stalled_queues < stuck.queues)
+      text += fmt::format(" on {} of its {} transmit queues", stuck.stalled_queues, stuck.queues);
+    if (!stuck.member.empty()) text = fmt::format("member {} {}", stuck.member, text);
+    found.add(check, fmt::format("{}, because {}", text, cause), remedy);
   }
 }
 
@@ -298,6 +368,10 @@ constexpr Alert kMemberFlaps{
     .labels = "port, member",
     .also = "increase(sluice_bond_member_failures_total[15m]) > 3",
     .also_when = "a member has failed more than three times in 15 minutes"};
+constexpr Alert kMemberCongested{.name = "SluiceBondMemberCongested",
+                                 .after = "5m",
+                                 .labels = "port, member",
+                                 .bridges_gaps = true};
 constexpr Alert kFramesMissed{
     .name = "SluiceFramesMissed",
     .after = "5m",
@@ -338,12 +412,16 @@ constexpr Row kRows[] = {
     {"member_flaps", Severity::kHarms, kMemberFlaps,
      "A member of a bond keeps failing",
      "check its cable and its port on the switch", member_flaps},
+    {"member_congested", Severity::kHarms, kMemberCongested,
+     "A member of a bond keeps dropping frames, because it is given more than it can send",
+     "look for pause frames in `sluice port show`; one flow uses one member, so spread the traffic "
+     "over more agents, or use faster links", member_congested},
     {"frames_missed", Severity::kHarms, kFramesMissed,
      "A port keeps losing more than 0.1 % of its frames",
      "if `sluice stats --watch` shows busy workers, add workers; otherwise check the cable, or "
      "the programs at a local port", frames_missed},
     {"port_stuck", Severity::kHarms, {"SluicePortStuck", "1m"},
-     "A port or one of its transmit queues has sent nothing for 3 s, although frames are waiting",
+     "A port, a bond member or a transmit queue has sent nothing for 3 s, although frames wait",
      "look for pause frames and errors in `sluice port show`; if there are none, restart the "
      "dataplane", port_stuck},
     {"nic_unresponsive", Severity::kHarms, {"SluiceNicUnresponsive", "1m"},

@@ -88,6 +88,23 @@ void add_drivers(const std::vector<Device>& devices, Families& families) {
   counters.into(families);
 }
 
+void add_transmitters(const std::vector<Device>& devices, Families& families) {
+  Family stalled("sluice_nic_transmit_stalled",
+                 "1 while a device has a link but does not transmit, on one queue or on all",
+                 Kind::kGauge);
+  Family dropped("sluice_nic_congestion_dropped_frames_total",
+                 "Frames that were dropped because the queue in front of a device was full",
+                 Kind::kCounter);
+  for (const Device& device : devices) {
+    const link::TransmitterInfo& transmitter = device.report.info.transmitter;
+    if (transmitter.state == link::Transmitter::kUnknown) continue;
+    stalled.add(transmitter.is_stalled() ? 1 : 0, device.labels());
+    dropped.add(static_cast<double>(transmitter.dropped()), device.labels());
+  }
+  stalled.into(families);
+  dropped.into(families);
+}
+
 void add_transceivers(const std::vector<Device>& devices, Families& families) {
   Family temperature("sluice_nic_transceiver_temperature_celsius", "Temperature of the transceiver",
                      Kind::kGauge);
@@ -125,6 +142,7 @@ void collect_nics(const link::NicRegion& region, const link::StatusRegion& statu
     if (!port.empty()) devices.push_back({port, std::move(*report)});
   }
   nic_metrics::add_drivers(devices, families);
+  nic_metrics::add_transmitters(devices, families);
   std::erase_if(devices,
                 [](const auto& one) { return !one.report.info.details.transceiver.has_levels(); });
   if (!devices.empty()) nic_metrics::add_transceivers(devices, families);

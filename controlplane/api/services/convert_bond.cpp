@@ -39,9 +39,10 @@ void fill_bond(const config::Port& port, std::uint32_t index, const link::Status
     const auto info = bond_member_at(status, index, position);
     api::BondMember& member = *to.add_members();
     member.set_device(port.members[position]);
-    member.set_state(std::string(link::to_string(info.state)));
-    member.set_link_up(info.state != link::BondState::kNone &&
-                       info.state != link::BondState::kDown);
+    member.set_state(std::string(link::state_word(info)));
+    member.set_link_up(
+        (info.flags & link::kMemberStalled) != 0 ||
+        (info.state != link::BondState::kNone && info.state != link::BondState::kDown));
     member.set_speed_mbps(info.speed_mbps);
     member.set_received_frames(info.received_frames);
     member.set_sent_frames(info.sent_frames);

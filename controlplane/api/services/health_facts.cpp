@@ -111,8 +111,24 @@ void sample_port(const link::StatusRegion& status, const config::Port& port, std
   }
   for (const link::BondMemberInfo member : status.bond_member) {  // a copy: it may change
     if (member.state == link::BondState::kNone || member.port != index) continue;
-    if (member.position < port.members.size())
-      to[key_of("failures", port.members[member.position])] = member.failures;
+    if (member.position >= port.members.size()) continue;
+    const std::string& device = port.members[member.position];
+    to[key_of("failures", device)] = member.failures;
+    to[key_of("member_overflows", device)] = member.flags & link::kMemberOverflows;
+    to[key_of("member_damaged", device)] = member.flags & link::kMemberReceivesDamaged;
+  }
+}
+
+void sample_transmitters(const link::NicRegion& nics, const config::Port& port, std::uint16_t index,
+                         Sample& to) {
+  for (const link::NicSlot& slot : nics.nic) {
+    const auto report = link::read_nic(slot, /*with_counters=*/false);
+    if (!report || report->info.port != index) continue;
+    const link::TransmitterInfo& transmitter = report->info.transmitter;
+    const std::string device = key_of(port.name, std::to_string(report->info.position));
+    to[key_of("transmitter", device)] = static_cast<std::uint64_t>(transmitter.state);
+    to[key_of("stalled_queues", device)] = transmitter.stalled_queues;
+    to[key_of("unsent", device)] = transmitter.dropped();
   }
 }
 
@@ -169,8 +185,10 @@ health::Trends::Sample sample_health(const Subsystems& subsystems) {
       link::read(status->tables.mbufs_free) * 20 < link::read(status->tables.mbufs) ? 1 : 0;
   facts_of::for_each_port(subsystems, [&](const config::Port& port, std::uint16_t index) {
     facts_of::sample_port(*status, port, index, sample);
-    if (const link::NicRegion* nics = subsystems.link.nics())
+    if (const link::NicRegion* nics = subsystems.link.nics()) {
       sample[key_of("damaged", port.name)] = link::read(nics->port[index].rx_errors);
+      facts_of::sample_transmitters(*nics, port, index, sample);
+    }
   });
   facts_of::sample_workers(*status, sample);
   return sample;

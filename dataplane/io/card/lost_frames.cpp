@@ -41,6 +41,12 @@ Losses extra_losses(const link::NicCounter& counter, std::string_view driver) {
   return {};
 }
 
+// Drivers have many names for it, such as rx_xoff_packets, rx_pause_ctrl_phy and mac_rx_pause.
+bool counts_received_pauses(const link::NicCounter& counter) {
+  const std::string_view name = counter.name.bytes.data();
+  return name.contains("rx") && (name.contains("xoff") || name.contains("pause"));
+}
+
 }  // namespace
 
 bool update_counters(std::uint16_t dpdk_port, std::string_view driver, DriverCounters& counters) {
@@ -56,8 +62,11 @@ bool update_counters(std::uint16_t dpdk_port, std::string_view driver, DriverCou
                      .damaged = stats.ierrors,
                      .unsent = stats.oerrors,
                      .buffers = stats.rx_nombuf};
-  for (const auto& counter : counters.extended)
+  counters.pauses = 0;
+  for (const auto& counter : counters.extended) {
     counters.losses += extra_losses(counter, driver);
+    if (counts_received_pauses(counter)) counters.pauses += counter.value;
+  }
   return true;
 }
 

@@ -31,6 +31,7 @@ struct Losses {
 struct DriverCounters {
   std::uint64_t received = 0;
   std::uint64_t sent = 0;
+  std::uint64_t pauses = 0;  // received pause frames; 0 if the driver does not report them
   Losses losses;
   std::vector<link::NicCounter> extended;
 };

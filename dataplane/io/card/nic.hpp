@@ -77,6 +77,7 @@ class Nic {
   // Whether the link was turned off and on again. Drivers then lose settings (ice the FEC mode, and
   // i40e autonegotiation), so the device must be reopened. Relaxed, because no data depends on it.
   bool was_switched_on() const noexcept { return was_switched_on_.load(std::memory_order_relaxed); }
+  bool is_physical() const noexcept { return options_.is_physical; }
   TransmitTap::Slot* tap() const noexcept { return options_.tap; }
   std::uint16_t dpdk_port() const noexcept { return options_.dpdk_port; }
 

@@ -150,8 +150,8 @@ std::uint16_t PacketOffload::receive(std::uint16_t /*port*/, std::uint16_t /*que
 }
 
 // A callback cannot report frames as sent, so it replaces them with null pointers, which the egress
-// stage counts. The bonding driver passes these on, but would repeat its own LACP frames, which
-// therefore go through the driver.
+// stage counts. The bonding driver would repeat its own marker responses, so frames of that type go
+// through the driver.
 std::uint16_t PacketOffload::transmit(std::uint16_t port, std::uint16_t queue, rte_mbuf** frames,
                                       std::uint16_t n, void* transmitter) {
   const auto& own = *static_cast<Transmitter*>(transmitter);

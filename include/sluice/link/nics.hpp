@@ -75,6 +75,34 @@ struct NicDetails {
   Transceiver transceiver;
 };
 
+enum class Transmitter : std::uint8_t {
+  kUnknown = 0,  // in releases up to 0.6.0
+  kWorking = 1,  // or idle; in the other states, the device has a link but sends nothing
+  kHung = 2,     // the NIC will be reopened
+  kPaused = 3,   // the NIC keeps receiving pause frames
+  kBlocked = 4,  // a software device, which is not reopened
+};
+
+struct TransmitterInfo {
+  Transmitter state;
+  std::uint8_t stalled_queues;                // 0 if only the NIC's counters show the stall
+  std::array<std::uint8_t, 5> dropped_bytes;  // little-endian
+
+  bool is_stalled() const noexcept { return state > Transmitter::kWorking; }
+  // Frames that found no room in the workers' queues for the device, modulo 2^40.
+  std::uint64_t dropped() const noexcept {
+    std::uint64_t frames = 0;
+    for (std::size_t i = 0; i < dropped_bytes.size(); ++i)
+      frames |= std::uint64_t{dropped_bytes[i]} << 8 * i;
+    return frames;
+  }
+  void set_dropped(std::uint64_t frames) noexcept {
+    for (std::size_t i = 0; i < dropped_bytes.size(); ++i)
+      dropped_bytes[i] = static_cast<std::uint8_t>(frames >> 8 * i);
+  }
+  friend bool operator==(const TransmitterInfo&, const TransmitterInfo&) = default;
+};
+
 struct NicInfo {
   std::uint8_t used;
   std::uint8_t port;           // index in StatusRegion::port
@@ -89,7 +117,7 @@ struct NicInfo {
   NicText<96> tx_burst_mode;
   // 1: the slot describes no device. The port could not be opened, and `refused` says why.
   std::uint8_t is_unopened;
-  std::array<std::uint8_t, 7> reserved;
+  TransmitterInfo transmitter;
 };
 
 struct NicSlot {

@@ -79,6 +79,29 @@ struct Bonds : ::testing::Test {
   int moves = 0;
 };
 
+TEST_F(Bonds, LeaveAStalledMemberUnlessItIsTheLast) {
+  plug_two();
+  router.set_stalled(0, true);
+  EXPECT_EQ(after(100), "down active down");
+  EXPECT_TRUE(router.collects(0)) << "the partner may still send to it";
+  router.set_stalled(1, true);
+  EXPECT_EQ(after(100), "active active down");
+  router.set_stalled(0, false);
+  EXPECT_EQ(after(100), "active down down");
+}
+
+TEST_F(Bonds, FailOverFromAStalledMemberAndDoNotReturnToIt) {
+  router = bond_of(1, LacpRate::kFast, BondMode::kActiveBackup);
+  router.set_link(0, true, now_ns);
+  router.set_stalled(0, true);
+  EXPECT_EQ(after(100), "active down down");
+  router.set_link(1, true, now_ns);
+  EXPECT_EQ(after(100), "down active down");
+  EXPECT_EQ(moves, 2);
+  router.set_stalled(0, false);
+  EXPECT_EQ(after(100), "standby active down");
+}
+
 TEST_F(Bonds, SendAtTheRateThatThePartnerAsksFor) {
   router = bond_of(1, LacpRate::kSlow);
   plug_two();

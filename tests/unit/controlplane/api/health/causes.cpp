@@ -142,6 +142,22 @@ const std::vector<Cause>& all_causes() {
        }},
       {"member_unusable", "card1 has no link", [](R& r) { r.member().set_state("down"); }},
       {"member_flaps", "card1 keeps failing", [](R& r) { r.rates["failures/card1"] = 1; }},
+      {"member_unusable", "card1 is not used", [](R& r) { r.member().set_state("stalled"); }},
+      {"member_congested", "card0 is congested",
+       [](R& r) {
+         r.conditions["transmitter/uplink/0"] = 1;
+         r.rates["unsent/uplink/0"] = 500;
+       }},
+      {"frames_missed", "card1 loses more than 0.1 % of its frames: they arrive damaged",
+       [](R& r) { r.conditions["member_damaged/card1"] = 8; }},
+      {"port_stuck", "on 1 of its 16 transmit queues, because the transmitter hangs",
+       [](R& r) {
+         r.port().set_tx_queues(16);
+         r.conditions["transmitter/agents/0"] = 2;
+         r.conditions["stalled_queues/agents/0"] = 1;
+       }},
+      {"port_stuck", "member card1 is stuck: it has a link, but sends nothing, because the link",
+       [](R& r) { r.conditions["transmitter/uplink/1"] = 3; }},
       {"frames_missed", "0.2 %", [](R& r) { r.rates["missed/agents"] = 2; }},
       {"frames_missed", "0.2 % of its frames arrive damaged",
        [](R& r) { r.rates["missed/agents"] = r.rates["damaged/agents"] = 2; }},

@@ -152,6 +152,7 @@ std::vector<prometheus::MetricFamily> every_metric() {
   const auto nics = std::make_unique<link::NicRegion>();
   status->port[0].rx_queues = 1;
   nics->nic[0].info = {.used = 1, .counters = 1, .details = {.transceiver = {.lanes = 1}}};
+  nics->nic[0].info.transmitter.state = link::Transmitter::kWorking;
   collect_nics(*nics, *status, std::vector<std::string>{"p1"}, true, all);
   jobs::link::Report report;
   report.add_tenants()->set_tenant(kTenant);
