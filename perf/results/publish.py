@@ -15,7 +15,7 @@ from collections.abc import Iterator
 
 sys.dont_write_bytecode = True
 from chart import Panel, draw  # noqa: E402
-from recorded import Params, Recorded, Result, conditions, number  # noqa: E402
+from recorded import Params, Recorded, Result, conditions, number, require_one_source  # noqa: E402
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PAGE = "config/manual/reference/performance.md"
@@ -78,7 +78,7 @@ def transfers(data: Recorded, query: Query, system: str, links: list[str]) -> Ro
 
 
 def table(headings: list[str], rows: list[Row]) -> str:
-    conditions([cell for row in rows for cell in row if isinstance(cell, Result)])
+    require_one_source([cell for row in rows for cell in row if isinstance(cell, Result)])
     cells = [[cell if isinstance(cell, str) else cell.with_range() for cell in row] for row in rows]
     lines = [f"| {' | '.join(row)} |".replace("  ", " ") for row in [headings, *cells]]
     return "\n".join([lines[0], "|---" * len(headings) + "|", *lines[1:], ""])
@@ -130,9 +130,10 @@ def with_tables(page: str, data: Recorded) -> str:
 
 
 def missing_headlines(data: Recorded) -> Iterator[str]:
-    headlines = [forwarders(data, FLOWS[-1])[name] for name in ("Sluice", "l3fwd")]
-    headlines += [callers(data, CONCURRENT, "veth")[name] for name in SYSTEMS]
-    for name, heading in ("README.md", "Performance"), (PAGE, "Summary"):
+    few_flows, many_flows = ([forwarders(data, flows)[name] for name in ("Sluice", "l3fwd")] for flows in FLOWS)
+    calls = [callers(data, CONCURRENT, "veth")[name] for name in SYSTEMS]
+    for name, heading, headlines in (("README.md", "Performance", many_flows + calls),
+                                     (PAGE, "Summary", few_flows + many_flows + calls)):
         section = (ROOT / name).read_text(encoding="utf-8").partition(f"\n## {heading}\n")[2].partition("\n## ")[0]
         quoted = re.findall(r"\d+(?:[,.]\d+)*", section)
         for result in headlines:

@@ -48,10 +48,14 @@ class Recorded:
         return found[0]
 
 
-def conditions(results: list[Result]) -> str:
-    """Describes where the results of one table or chart come from. They must all come from the same machine."""
+def require_one_source(results: list[Result]) -> None:
+    """The results of one table or chart must come from the same machine, with the same number of runs."""
     sources = {(result.runs, result.cpu) for result in results}
     if len(sources) != 1:
         raise LookupError(f"a table or chart mixes machines or numbers of runs: {sorted(sources)}")
-    runs, cpu = sources.pop()
-    return f"Medians of {runs} runs on a two-core {cpu} VM"
+
+
+def conditions(results: list[Result]) -> str:
+    """Describes where the results of one chart come from."""
+    require_one_source(results)
+    return f"Medians of {results[0].runs} runs on a two-core {results[0].cpu} VM"
