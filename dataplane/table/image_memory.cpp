@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 #include <linux/mman.h>
-#include <numa.h>
 #include <sys/mman.h>
 
 #include <algorithm>
@@ -10,6 +9,8 @@
 #include <cstring>
 #include <fstream>
 #include <string>
+
+#include "dataplane/table/node_array.hpp"
 
 namespace sluice::dataplane {
 
@@ -35,14 +36,6 @@ std::size_t available_bytes() {
     if (word == "MemAvailable:" && file >> kibibytes) return kibibytes * 1024;
   }
   return SIZE_MAX;
-}
-
-// Makes the kernel prefer the node, but not require it: with a strict binding, a page fault in huge
-// pages causes a SIGBUS if the node has none left.
-void prefer_node(void* at, std::size_t bytes, int node) {
-  if (node < 0 || ::numa_available() < 0 || node > ::numa_max_node()) return;
-  ::numa_set_bind_policy(0);
-  ::numa_tonode_memory(at, bytes, node);
 }
 
 }  // namespace

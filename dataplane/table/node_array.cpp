@@ -8,7 +8,17 @@
 
 #include "sluice/base/table_memory.hpp"
 
-namespace sluice::dataplane::detail {
+namespace sluice::dataplane {
+
+// libnuma binds strictly by default. On a full node, a page fault would then invoke the OOM killer,
+// or cause a SIGBUS in huge pages.
+void prefer_node(void* memory, std::size_t bytes, int numa_node) noexcept {
+  if (numa_node < 0 || ::numa_available() < 0 || numa_node > ::numa_max_node()) return;
+  ::numa_set_bind_policy(0);
+  ::numa_tonode_memory(memory, bytes, numa_node);
+}
+
+namespace detail {
 
 Result<void*> map_on_node(std::size_t bytes, int numa_node) {
   void* memory = map_table_memory(bytes);
@@ -16,9 +26,7 @@ Result<void*> map_on_node(std::size_t bytes, int numa_node) {
     return fail(ErrorCode::kExhausted,
                 fmt::format("reserving {} bytes for a table: {}", bytes, std::strerror(errno)));
   }
-  // Errors are ignored: the table also works on a machine without NUMA nodes.
-  if (numa_node >= 0 && ::numa_available() >= 0 && numa_node <= ::numa_max_node())
-    ::numa_tonode_memory(memory, bytes, numa_node);
+  prefer_node(memory, bytes, numa_node);
   return memory;
 }
 
@@ -32,4 +40,5 @@ void unmap(void* memory, std::size_t bytes) noexcept {
   unmap_table_memory(memory, bytes);
 }
 
-}  // namespace sluice::dataplane::detail
+}  // namespace detail
+}  // namespace sluice::dataplane

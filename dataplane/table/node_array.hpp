@@ -14,6 +14,10 @@ namespace sluice::dataplane {
 
 inline constexpr int kAnyNode = -1;
 
+// Makes the kernel prefer the node for this memory, and use another one if that node is full. Does
+// nothing for kAnyNode or on a machine without NUMA.
+void prefer_node(void* memory, std::size_t bytes, int numa_node) noexcept;
+
 namespace detail {
 Result<void*> map_on_node(std::size_t bytes, int numa_node);
 void populate(void* memory, std::size_t bytes) noexcept;
