@@ -103,13 +103,15 @@ const char* DeviceResets::why_dead(std::uint16_t index) {
 }
 
 bool DeviceResets::set_aside(std::uint16_t index, std::uint64_t now_ns) {
+  if (!parts_.exclusive.are_workers_current()) return false;
   auto stand_in = plug_stand_in(*parts_.ports.at(index), parts_.ports.options(), parts_.pools);
   if (!stand_in) {
     try_later({.index = index, .errors = stand_in.error().message()}, now_ns);
     return false;
   }
-  closing_.push_back(exchange(index, std::move(*stand_in)));
-  return true;
+  const bool is_exchanged = exchange(index, *stand_in);
+  closing_.push_back(std::move(*stand_in));
+  return is_exchanged;
 }
 
 void DeviceResets::report_reset(std::uint16_t index, const char* why) {
@@ -256,7 +258,11 @@ void DeviceResets::put_in_port(Attempt& attempt, std::uint64_t now_ns) {
   const bool is_in_doubt = misses_resets(attempt.port->driver) && !attempts_[index].doubts_mac &&
                            !parts_.ports.at(index)->driver.empty() &&
                            attempt.port->mac != parts_.ports.at(index)->mac;
-  unplug(exchange(index, std::move(attempt.port)));
+  if (!exchange(index, attempt.port)) {
+    closing_.push_back(std::move(attempt.port));
+    return attempt.note("a worker does not respond");
+  }
+  unplug(std::move(attempt.port));
   // A bond that was reopened for another reason may have been configured for other members.
   if (!std::exchange(misfits_[index].reopens_bond, false)) misfits_[index].devices.clear();
   // A device that is reset again at once gets a pause, too.
@@ -285,10 +291,9 @@ void DeviceResets::put_in_members(Attempt& attempt, std::uint64_t now_ns) {
 }
 
 // The port's counters go on, although those of the new device begin at 0.
-std::unique_ptr<OpenPort> DeviceResets::exchange(std::uint16_t index,
-                                                 std::unique_ptr<OpenPort> port) {
+bool DeviceResets::exchange(std::uint16_t index, std::unique_ptr<OpenPort>& port) {
   port->earlier_losses = parts_.ports.at(index)->losses();
-  return parts_.exclusive.exchange(index, std::move(port));
+  return parts_.exclusive.exchange(index, port);
 }
 
 void DeviceResets::try_later(const Attempt& failed, std::uint64_t now_ns) {

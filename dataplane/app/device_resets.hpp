@@ -101,7 +101,7 @@ class DeviceResets {
   void open_members(Attempt& attempt);
   void put_in_port(Attempt& attempt, std::uint64_t now_ns);
   void put_in_members(Attempt& attempt, std::uint64_t now_ns);
-  std::unique_ptr<OpenPort> exchange(std::uint16_t index, std::unique_ptr<OpenPort> port);
+  bool exchange(std::uint16_t index, std::unique_ptr<OpenPort>& port);
   void try_later(const Attempt& failed, std::uint64_t now_ns);
   std::optional<std::uint16_t> most_due(std::uint64_t now_ns) const;
 

@@ -9,6 +9,7 @@
 // Main thread.
 #pragma once
 
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -44,14 +45,19 @@ class ExclusiveDevices {
   Status open();
   // These start the driver calls of close() and open() on a thread, which wakes the manager when it
   // is done. Nothing else may change the ports until finish() has returned the outcome.
-  void begin_close();
+  // begin_close() fails, and keeps the ports, if a worker does not release them in time.
+  Status begin_close();
   void begin_open();
   bool is_busy() const noexcept { return task_.is_busy(); }
   bool is_done() const noexcept { return task_.is_done(); }
   Status finish();
   bool are_closed() const noexcept { return !closed_.empty(); }
-  // Puts a started port in the place of another one, and returns that when no worker uses it.
-  std::unique_ptr<OpenPort> exchange(std::uint16_t index, std::unique_ptr<OpenPort> port);
+  // Swaps a started port with the one at `index`, which no worker uses afterwards. Returns false,
+  // and swaps nothing, if a worker does not release the port in time.
+  bool exchange(std::uint16_t index, std::unique_ptr<OpenPort>& port);
+  // Whether all workers use the present ports. Never waits. Call this regularly, because it also
+  // passes the newest ports to a worker that was late.
+  bool are_workers_current();
 
  private:
   struct Closed {
@@ -59,6 +65,7 @@ class ExclusiveDevices {
     config::Port wanted;
   };
   Status connect();
+  bool await_workers(std::chrono::milliseconds limit);
 
   Parts parts_;
   std::vector<Closed> closed_;

@@ -207,7 +207,11 @@ void Manager::start_successor() {
     return parts_.successor.give_up(
         "a router without the kernel's network cannot replace its dataplane; restart 'sluice dev'");
   }
-  if (stands_by_ || resets_.is_busy() || !parts_.changer.is_idle()) {
+  const bool is_busy = stands_by_ || resets_.is_busy() || !parts_.changer.is_idle();
+  // Neither the current change of the ports nor a handover of devices can end without all workers.
+  if (auto ok = parts_.workers.require_progress(); !ok && (is_busy || parts_.exclusive.exist()))
+    return parts_.successor.give_up(ok.error().message());
+  if (is_busy) {
     replace_again_ = true;
     return;
   }
@@ -259,8 +263,8 @@ void Manager::serve_successor() {
 }
 
 void Manager::hand_over_devices() {
+  if (auto ok = parts_.exclusive.begin_close(); !ok) return give_up_successor(ok.error().message());
   hands_over_ = true;
-  parts_.exclusive.begin_close();
 }
 
 // Completes a handover, and opens the exclusive devices again if the new process has failed after
@@ -363,8 +367,15 @@ void Manager::reopen_reset_devices(std::uint64_t now_ns) {
   if (are_free && resets_.begin(now_ns)) parts_.changer.hold(true);
 }
 
+// If a worker hangs, systemd's watchdog is not fed, and restarts the dataplane.
+void Manager::watch_workers(std::uint64_t now_ns) {
+  if (!parts_.workers.check(now_ns)) return;
+  parts_.service.alive(now_ns);
+  parts_.exclusive.are_workers_current();
+}
+
 void Manager::periodic(std::uint64_t now_ns) {
-  if (!stands_by_) parts_.service.alive(now_ns);  // systemd still watches the other process
+  if (!stands_by_) watch_workers(now_ns);  // Until then, systemd watches the other process.
   if (parts_.successor.pid() != 0 && now_ns >= successor_until_ns_)
     give_up_successor(
         "the new dataplane was not ready in time; run: journalctl -u sluice-dataplane");
@@ -440,9 +451,9 @@ void Manager::watch_links() {
 
 int Manager::timeout_ms(std::uint64_t now_ns) const {
   if (!paused_.empty() || parts_.changer.is_handing_over()) return kPausedMs;
-  const auto next = std::min(next_link_poll_ns_, next_count_ns_);
-  auto wait = next > now_ns ? next - now_ns : 0;
-  if (parts_.service.period_ns() != 0) wait = std::min(wait, parts_.service.period_ns());
+  auto next = std::min(next_link_poll_ns_, next_count_ns_);
+  if (!stands_by_) next = std::min(next, parts_.workers.next_check_ns());
+  const auto wait = next > now_ns ? next - now_ns : 0;
   // Rounded up: rounding down would end the sleep before anything is due.
   const auto own = static_cast<int>((wait + kNsPerMs - 1) / kNsPerMs);
   return std::clamp(parts_.apply.timeout_ms(), 0, own);

@@ -25,6 +25,7 @@
 #include "dataplane/app/notify.hpp"
 #include "dataplane/app/port_changer.hpp"
 #include "dataplane/app/succession.hpp"
+#include "dataplane/app/worker_watch.hpp"
 #include "dataplane/apply/apply.hpp"
 #include "dataplane/capture/server.hpp"
 #include "dataplane/io/host_traffic.hpp"
@@ -48,6 +49,7 @@ class Manager {
     const Mempools& mempools;
     PortChanger& changer;
     ExclusiveDevices& exclusive;
+    WorkerWatch& workers;
     Waker& waker;
     link::StatusRegion& status;
     ServiceManager& service;
@@ -90,6 +92,7 @@ class Manager {
   void resume_after_successor(bool has_devices);
   void take_down_closed_ports();
   void reopen_reset_devices(std::uint64_t now_ns);
+  void watch_workers(std::uint64_t now_ns);
   void periodic(std::uint64_t now_ns);
   void end_first_links();
   void announce_new_addresses();

@@ -3,12 +3,18 @@
 #include <fmt/format.h>
 #include <systemd/sd-daemon.h>
 
+#include <algorithm>
+
+#include "sluice/base/clock.hpp"
+
 namespace sluice::dataplane {
 
 ServiceManager::ServiceManager() {
   std::uint64_t limit_us = 0;
   constexpr std::uint64_t kNsPerUs = 1000;
-  if (::sd_watchdog_enabled(0, &limit_us) > 0) period_ns_ = limit_us * kNsPerUs / 3;
+  // Frequent notifications leave almost the whole limit for a pause of the machine.
+  if (::sd_watchdog_enabled(0, &limit_us) > 0)
+    period_ns_ = std::min(limit_us * kNsPerUs / 3, kNsPerSecond);
 }
 
 void ServiceManager::ready(const std::string& status) const {

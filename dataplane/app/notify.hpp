@@ -21,11 +21,9 @@ class ServiceManager {
   void replaced_by(pid_t pid) const;
   // Notifies systemd's watchdog if the interval has passed.
   void alive(std::uint64_t now_ns);
-  // The interval between watchdog notifications; 0: no watchdog.
-  std::uint64_t period_ns() const noexcept { return period_ns_; }
 
  private:
-  std::uint64_t period_ns_ = 0;
+  std::uint64_t period_ns_ = 0;  // between watchdog notifications; 0: no watchdog
   std::uint64_t next_ns_ = 0;
   Errands errands_{"watchdog"};  // the message waits if systemd does not read
 };

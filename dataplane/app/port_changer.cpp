@@ -24,6 +24,7 @@ void PortChanger::request(const link::ObjectId& id, UniqueFd file) {
     return;
   }
   id_ = id;
+  first_round_ = parts_.watch.rounds();
   file_ = std::move(file);
   on_thread(Step::kOpening, [this] {
     const auto text = link::read_text(file_.get());
@@ -54,7 +55,7 @@ std::vector<std::uint16_t> PortChanger::turn() {
       part();
     return {};
   }
-  if (!task_.is_done()) return {};
+  if (!task_.is_done() || awaits_progress()) return {};
   task_.finish();
   if (step_ == Step::kOpening && plan_) return take_over();
   answer(plan_ ? outcome_ : Status(std::unexpected(plan_.error())));
@@ -83,9 +84,21 @@ void PortChanger::answer(const Status& outcome) {
 
 // ---- the steps of a change ---------------------------------------------------------------------
 
+bool PortChanger::needs_workers() const {
+  return plan_ && (!plan_->opened.empty() || !plan_->removed.empty());
+}
+
+// A hung worker would never adopt another set of ports, and the change could not be undone. So it
+// waits until every worker has either run since the request or been found hung.
+bool PortChanger::awaits_progress() const {
+  return step_ == Step::kOpening && needs_workers() && parts_.watch.rounds() < first_round_ + 2 &&
+         parts_.watch.require_progress().has_value();
+}
+
 std::vector<std::uint16_t> PortChanger::take_over() {
   before_.clear();
   added_.clear();
+  if (outcome_ && needs_workers()) outcome_ = parts_.watch.require_progress();
   if (outcome_) change_all();
   if (outcome_) outcome_ = add_all();
   if (outcome_) remove_all();

@@ -14,6 +14,7 @@
 #include "dataplane/app/machine.hpp"
 #include "dataplane/app/port_opener.hpp"
 #include "dataplane/app/wiring.hpp"
+#include "dataplane/app/worker_watch.hpp"
 #include "dataplane/apply/apply.hpp"
 #include "dataplane/io/host_traffic.hpp"
 #include "dataplane/io/mempools.hpp"
@@ -34,6 +35,7 @@ class PortChanger {
     Ports& ports;
     Wiring& wiring;
     const std::vector<std::unique_ptr<Worker>>& workers;
+    const WorkerWatch& watch;
     HostTraffic& host;
     Apply& apply;
     Tables& tables;
@@ -65,6 +67,8 @@ class PortChanger {
 
   void on_thread(Step step, std::function<void()> work);
   void answer(const Status& outcome);
+  bool needs_workers() const;
+  bool awaits_progress() const;
   std::vector<std::uint16_t> take_over();
   Status set_mtu(std::uint16_t index, std::uint32_t mtu) const;
   Status set_mtus();
@@ -83,6 +87,7 @@ class PortChanger {
   Step step_ = Step::kIdle;
   bool holds_ = false;
   link::ObjectId id_{};
+  std::uint64_t first_round_ = 0;  // WorkerWatch::rounds() when the change began
   UniqueFd file_;
   link::ObjectId next_id_{};
   UniqueFd next_file_;                 // of the queued request; closed: there is none

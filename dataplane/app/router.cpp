@@ -30,6 +30,7 @@
 #include "dataplane/app/socket_files.hpp"
 #include "dataplane/io/device.hpp"
 #include "dataplane/io/placement.hpp"
+#include "dataplane/table/bounded_wait.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/hash/id_hash.hpp"
 
@@ -38,6 +39,7 @@ namespace {
 
 constexpr int kAnnouncements = 3;
 constexpr auto kAnnounceAgain = std::chrono::milliseconds(7);
+constexpr std::chrono::seconds kStopWaitLimit{3};  // well below the unit's TimeoutStopSec
 
 sigset_t handled_signals() {
   sigset_t set;
@@ -179,11 +181,11 @@ void Router::run() {
   spdlog::info("event=stopped");
 }
 
-void Router::end_process() {
+void Router::end_process(int exit_status) {
   eal_->remove_folder();
   if (memory_.shared) remove_leftover_pages(config_, machine_);
   spdlog::default_logger()->flush();
-  ::_exit(EXIT_SUCCESS);
+  ::_exit(exit_status);
 }
 
 Router::~Router() {
@@ -203,7 +205,8 @@ void Router::stop() {
 }
 
 void Router::release_devices() {
-  stop_workers();
+  // A hung worker may still use any device or buffer. The next start cleans up, as after a crash.
+  if (!stop_workers()) end_process(EXIT_FAILURE);
   manager_.reset();
   exclusive_.reset();
   changer_.reset();
@@ -425,14 +428,15 @@ Status Router::make_workers() {
 }
 
 Status Router::make_manager() {
-  changer_ = std::make_unique<PortChanger>(PortChanger::Parts{machine_, *mempools_, *ports_,
-                                                              *wiring_, workers_, *host_, *apply_,
-                                                              *tables_, status_->segment()});
+  watch_ = std::make_unique<WorkerWatch>(status_->segment(), tables_->readers);
+  changer_ = std::make_unique<PortChanger>(
+      PortChanger::Parts{machine_, *mempools_, *ports_, *wiring_, workers_, *watch_, *host_,
+                         *apply_, *tables_, status_->segment()});
   exclusive_ = std::make_unique<ExclusiveDevices>(
       ExclusiveDevices::Parts{*mempools_, *ports_, *wiring_, workers_});
   auto manager = Manager::create({machine_, *apply_, *host_, *ports_, *tables_, *mempools_,
-                                  *changer_, *exclusive_, wiring_->manager(), status_->segment(),
-                                  service_, log_, successor_, signal_fd_});
+                                  *changer_, *exclusive_, *watch_, wiring_->manager(),
+                                  status_->segment(), service_, log_, successor_, signal_fd_});
   if (!manager) return std::unexpected(manager.error());
   manager_ = std::move(*manager);
   return {};
@@ -466,15 +470,22 @@ Status Router::start_workers() {
   return {};
 }
 
-void Router::stop_workers() {
-  if (!workers_running_) return;
+// Returns false if a worker hangs.
+bool Router::stop_workers() {
+  if (!workers_running_) return true;
   for (const auto& worker : workers_)
     worker->request_stop();
   for (const auto& context : wiring_->workers())
     context->waker->wake();
-  for (unsigned i = 0; i < workers_.size(); ++i)
-    ::rte_eal_wait_lcore(lcore_of_worker(i));
+  for (unsigned i = 0; i < workers_.size(); ++i) {
+    const auto has_stopped = [i] { return ::rte_eal_get_lcore_state(lcore_of_worker(i)) == WAIT; };
+    if (wait_bounded(has_stopped, kStopWaitLimit)) continue;
+    spdlog::error("event=worker_not_stopped worker={} core={} effect=\"exiting without cleanup\"",
+                  i, wiring_->workers()[i]->core);
+    return false;
+  }
   workers_running_ = false;
+  return true;
 }
 
 }  // namespace sluice::dataplane

@@ -2,6 +2,7 @@
 // thread.
 #pragma once
 
+#include <cstdlib>
 #include <memory>
 #include <string>
 #include <vector>
@@ -45,7 +46,7 @@ class Router {
   void run();
   // Ends the process after run(). The kernel frees the memory at once; DPDK would do it page by
   // page.
-  [[noreturn]] void end_process();
+  [[noreturn]] void end_process(int exit_status = EXIT_SUCCESS);
 
  private:
   struct Step;
@@ -73,7 +74,7 @@ class Router {
   Status make_manager();
   Status start_workers();
   void stop();
-  void stop_workers();
+  bool stop_workers();
   void release_devices();
   [[noreturn]] void leave_to_successor();
 
@@ -102,6 +103,7 @@ class Router {
   bool workers_running_ = false;
   std::unique_ptr<HostTraffic> host_;
   std::unique_ptr<Apply> apply_;
+  std::unique_ptr<WorkerWatch> watch_;
   std::unique_ptr<PortChanger> changer_;
   std::unique_ptr<ExclusiveDevices> exclusive_;
   std::unique_ptr<Manager> manager_;

@@ -105,8 +105,7 @@ void Router::leave_to_successor() {
   service_.replaced_by(successor_.pid());
   successor_.introduced();
   std::this_thread::sleep_for(kLastFrames);
-  stop_workers();
-  apply_->stop();
+  if (stop_workers()) apply_->stop();
   while (host_->to_kernel()) {
   }
   spdlog::info("event=replaced pid={}", successor_.pid());

@@ -147,7 +147,7 @@ Applier::State::Refusal Applier::State::set_adjacency_state(const link::Adjacenc
 // A worker may still forward a burst with a route that has just been replaced. One wait suffices
 // for consecutive deletions.
 void Applier::State::await_workers() {
-  if (std::exchange(last_deletion_at, sequence) + 1 != sequence) tables.readers.synchronize();
+  if (std::exchange(last_deletion_at, sequence) + 1 != sequence) tables.readers.await_responsive();
 }
 
 Applier::State::Refusal Applier::State::delete_adjacency(std::uint32_t handle) {

@@ -146,7 +146,8 @@ bool ImageIntake::turn(unsigned prune_step) {
   // A new key or a sweep makes the tables drop the image directly. They free it when no worker uses
   // it any more.
   if (committed_ && !in_force()) release(std::exchange(committed_, nullptr));
-  if (!tables_.prune(prune_step, pruned_)) return true;
+  // The manager must not spin while it waits for a worker, which may hang.
+  if (!tables_.prune(prune_step, pruned_)) return tables_.workers_see_image();
   if (std::exchange(announce_, false) && tables_.image() != nullptr) tell_done();
   return false;
 }

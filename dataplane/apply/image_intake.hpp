@@ -29,7 +29,7 @@ class ImageIntake final : public ObjectKeeper {
   // Processes loaded images, and prunes the delta after a commit. Does a bounded amount of work;
   // returns true if there is more to do now.
   bool turn(unsigned prune_step);
-  bool working() const noexcept { return tables_.pruning(); }
+  bool working() const noexcept { return tables_.pruning() && tables_.workers_see_image(); }
   void forget();  // call when the connection ends: discards what is not committed
   void begin_sync() { drop_draft(); }
 

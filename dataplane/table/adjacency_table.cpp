@@ -180,7 +180,7 @@ void AdjacencyTable::write(std::uint32_t slot, const Adjacency& content, bool fr
     for (const std::uint32_t pair : pairs)
       store_state(pair, AdjacencyState::kUnresolved);
     store_state(slot, AdjacencyState::kUnresolved);
-    readers_.synchronize();
+    readers_.await_responsive();
   }
   copy_but_state(lines_[slot], content);
   for (const std::uint32_t pair : pairs) {

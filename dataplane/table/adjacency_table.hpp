@@ -1,10 +1,12 @@
 // The adjacencies that routes and groups refer to by index. Each is one cache line ("line").
-// Workers read lines; the applier (manager thread) is the only writer. A worker never uses a partly
-// changed line: the writer first sets a state that forbids using the line, waits until every worker
-// has seen that state, and then changes the content. A slot is reused for another next hop only
-// when nothing refers to it (slot_map.hpp). An adjacency is up only if the control plane has set it
-// to up and, if it leads to a router, that router is not silent. A pair is a copy of an adjacency
-// with a different backup; it follows all changes of the original. Needs no EAL.
+// Workers read lines; the applier (manager thread) is the only writer. To change a line, the writer
+// first sets a state that forbids using it, waits until the workers have seen that state, and then
+// changes the content. Only a worker that hangs in the middle of a burst can therefore combine old
+// and new fields, which at worst loses that burst's messages to this next hop. A slot is reused for
+// another next hop only when nothing refers to it (slot_map.hpp). An adjacency is up only if the
+// control plane has set it to up and, if it leads to a router, that router is not silent. A pair is
+// a copy of an adjacency with a different backup; it follows all changes of the original. Needs no
+// EAL.
 #pragma once
 
 #include <array>

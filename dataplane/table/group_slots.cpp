@@ -69,7 +69,7 @@ bool GroupSlots::define(std::uint32_t group, const Definition& definition, std::
   const std::uint32_t room = SlotMemory::block_size(definition.room);
   auto first = blocks_.take(room);
   if (!first && !leaving_.empty()) {
-    readers_.synchronize();
+    readers_.await_responsive();
     while (reclaim(kMaxSlots)) {
     }
     first = blocks_.take(room);

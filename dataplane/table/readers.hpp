@@ -7,6 +7,7 @@
 
 #include <rte_rcu_qsbr.h>
 
+#include <array>
 #include <cstdint>
 #include <memory>
 
@@ -26,25 +27,38 @@ class Readers {
   // Each reader calls these functions in its own thread. `index` is its worker index, below kMax.
   // After add(), the reader is offline.
   void add(unsigned index) noexcept { rte_rcu_qsbr_thread_register(state_.get(), index); }
-  void remove(unsigned index) noexcept { rte_rcu_qsbr_thread_unregister(state_.get(), index); }
+  void remove(unsigned index) noexcept {
+    offline(index);
+    rte_rcu_qsbr_thread_unregister(state_.get(), index);
+  }
   void online(unsigned index) noexcept { rte_rcu_qsbr_thread_online(state_.get(), index); }
   void offline(unsigned index) noexcept { rte_rcu_qsbr_thread_offline(state_.get(), index); }
   // Reports that the reader is quiescent: after this call, it must not use anything that it read
   // before.
   void quiescent(unsigned index) noexcept { rte_rcu_qsbr_quiescent(state_.get(), index); }
 
-  // The writer calls these functions. passed() never waits. synchronize() waits until every reader
-  // that is online now has been quiescent or offline once, which takes about one burst of the
-  // slowest worker.
+  // The writer calls these functions, which never wait.
   Token start() noexcept { return rte_rcu_qsbr_start(state_.get()); }
   bool passed(Token token) noexcept { return rte_rcu_qsbr_check(state_.get(), token, false) == 1; }
+  // Returns the newest token that the reader has seen, or 0 while it is offline.
+  Token acknowledged(unsigned index) const noexcept;
+
+  // Waits until every reader that is online now has been quiescent or offline once, which takes
+  // about one burst of the slowest worker. Gives up on a reader after kWorkerWaitLimit, and does
+  // not wait for that reader again until it has made progress. It may still be in its burst, so
+  // only passed() allows memory to be freed. Manager thread only.
+  void await_responsive() noexcept;
+  // Waits for all readers, without a bound. The manager thread must not call this.
   void synchronize() noexcept;
 
  private:
   struct Free {
     void operator()(rte_rcu_qsbr* state) const noexcept;
   };
+  bool has_passed(unsigned index, Token token) const noexcept;
+
   std::unique_ptr<rte_rcu_qsbr, Free> state_;
+  std::array<Token, kMax> missed_{};  // by reader: the token for which a wait has timed out
 };
 
 }  // namespace sluice::dataplane

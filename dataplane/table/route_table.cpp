@@ -218,7 +218,7 @@ RouteChange RouteTable::store(const Id& id, std::uint32_t signature, Action acti
   // in rte_hash).
   int result = rte_hash_add_key_with_hash_data(hash_, &id, signature, to_value(action));
   if (result == -ENOSPC && !grace_.empty()) {
-    readers_.synchronize();
+    readers_.await_responsive();
     reclaim(static_cast<unsigned>(grace_.size()));
     result = rte_hash_add_key_with_hash_data(hash_, &id, signature, to_value(action));
   }

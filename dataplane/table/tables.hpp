@@ -113,6 +113,7 @@ class Tables {
   void release_routes();
   const ImageTable* image() const noexcept { return image_.get(); }
   bool pruning() const noexcept { return pruning_.active; }
+  bool workers_see_image() noexcept { return readers.passed(pruning_.token); }
   // Removes entries from the delta that are the same in the image, and deletion marks of ids that
   // the image does not have. Checks about `max` places. Does nothing until every worker sees the
   // image. Returns true when nothing is left to do.

@@ -14,7 +14,7 @@ RouteOutcome Tables::erase_route(const Id& id, std::uint8_t sync_id) {
   const Hash128 hash = delta_->hasher()(id);
   // True if a worker in the middle of a burst may still be using the previous image, which may have
   // the id.
-  const bool settling = pruning_.active && !readers.passed(pruning_.token);
+  const bool settling = pruning_.active && !workers_see_image();
   const bool in_image =
       (image_ && image_->contains(hash)) || (expected_ && expected_->view.find(hash) != 0);
   if (in_image || settling) {
@@ -28,7 +28,7 @@ RouteOutcome Tables::erase_route(const Id& id, std::uint8_t sync_id) {
       return change.outcome;
     }
     if (in_image) return change.outcome;
-    readers.synchronize();  // no room for the mark: wait until no worker uses the previous image
+    readers.await_responsive();  // no room for the mark: let workers leave the previous image
   }
   const Action before = delta_->erase(id);
   changes.note(id);
@@ -178,7 +178,7 @@ bool Tables::says_the_same(Action recent, Action image) const {
 bool Tables::prune(unsigned max, std::size_t& erased) {
   if (!pruning_.active) return true;
   // A worker that still uses the previous image needs the present entries of the delta.
-  if (!readers.passed(pruning_.token)) return false;
+  if (!workers_see_image()) return false;
   std::array<Id, Routes::kMaxBurst> ids;
   std::array<Action, Routes::kMaxBurst> recent;
   std::array<Action, Routes::kMaxBurst> said;  // by the image

@@ -85,7 +85,8 @@ void Worker::Loop::run(const std::atomic<bool>& stop) noexcept {
     const unsigned work = poll(now_tsc);
     busy_since_tsc_ = work != 0 ? now_tsc : 0;
     readers.quiescent(context_.index);
-    if ((++loops_ & (kHousekeepingLoops - 1)) == 0) housekeep(now_tsc);
+    const bool has_offer = offered_.load(std::memory_order_relaxed) != nullptr;
+    if ((++loops_ & (kHousekeepingLoops - 1)) == 0 || has_offer) housekeep(now_tsc);
     if (work != 0) {
       polled_.idler->busy();
     } else if (polled_.idler->step(now_tsc) == Idler::Step::kSleep) {

@@ -113,10 +113,20 @@ void Worker::run() noexcept {
 }
 
 void Worker::change_ports(const WorkerContext& context, std::uint32_t fresh) {
-  loop_->change_ports(context, fresh);
+  queued_ = context;
+  queued_fresh_ |= fresh;
+  if (loop_->has_taken_ports() || !running()) offer_queued();
 }
-bool Worker::has_taken_ports() noexcept {
-  return loop_->has_taken_ports();
+
+bool Worker::has_taken_ports() {
+  if (!loop_->has_taken_ports()) return false;
+  if (!queued_) return true;
+  offer_queued();
+  return false;
+}
+
+void Worker::offer_queued() {
+  loop_->change_ports(*std::exchange(queued_, std::nullopt), std::exchange(queued_fresh_, 0));
 }
 
 int Worker::launch(void* worker) noexcept {

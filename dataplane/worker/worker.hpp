@@ -7,6 +7,7 @@
 
 #include <atomic>
 #include <memory>
+#include <optional>
 
 #include "dataplane/worker/context.hpp"
 #include "sluice/base/result.hpp"
@@ -30,10 +31,11 @@ class Worker {
 
   // For the manager: makes the worker serve the ports of `context`, which may differ only in
   // `served`, `egress` and the rings between workers. `fresh`: bit per port whose counters start at
-  // zero. The worker adopts the change between two bursts, within milliseconds; until then
-  // has_taken_ports() is false, and there must be no other change.
+  // zero. The worker adopts the change between two bursts; until then has_taken_ports() is false.
+  // If it has not adopted the previous change yet, a later call of has_taken_ports() passes this
+  // one on.
   void change_ports(const WorkerContext& context, std::uint32_t fresh);
-  bool has_taken_ports() noexcept;
+  bool has_taken_ports();
 
   // Any thread may call this. The worker finishes its loop, drains its rings and returns from
   // run().
@@ -45,9 +47,12 @@ class Worker {
  private:
   class Loop;
   explicit Worker(const WorkerContext& context);
+  void offer_queued();
 
   WorkerContext context_;
   std::unique_ptr<Loop> loop_;
+  std::optional<WorkerContext> queued_;  // the newest change that the loop has not been offered
+  std::uint32_t queued_fresh_ = 0;
   std::atomic<bool> stop_{false};
   std::atomic<bool> running_{false};
 };

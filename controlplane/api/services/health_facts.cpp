@@ -137,7 +137,8 @@ void sample_workers(const link::StatusRegion& status, Sample& to) {
     const link::WorkerInfo worker = status.worker[index];
     if (worker.used == 0) continue;
     const std::string core = std::to_string(worker.core);
-    if (worker.sleeping == 0) to[key_of("loops", core)] = link::read(status.counters[index].loops);
+    // A sleeping worker also wakes up to poll, at least every 100 ms.
+    to[key_of("loops", core)] = link::read(status.counters[index].loops);
     to[key_of("waited_ns", core)] = link::read(status.core_time[index].waited_ns);
   }
 }

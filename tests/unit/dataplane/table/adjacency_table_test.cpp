@@ -151,6 +151,15 @@ TEST_F(AdjacencyTableTest, SameContentDoesNotWaitForWorkers) {
   EXPECT_EQ(state(slot), AdjacencyState::kDown);
 }
 
+TEST_F(AdjacencyTableTest, AHungWorkerDoesNotPreventAChange) {
+  const std::uint32_t slot = add(1, content(0x11));
+  readers_.add(0);
+  readers_.online(0);
+  table_.set(slot, content(0x22), 1);
+  EXPECT_EQ(state(slot), AdjacencyState::kUp);
+  EXPECT_EQ(table_.at(slot).port, 0x22);
+}
+
 TEST_F(AdjacencyTableTest, ErasedIsUnusableAndItsSlotComesBackWhenUnnamed) {
   const std::uint32_t slot = add(1, content(0x11));
   table_.reference(slot);

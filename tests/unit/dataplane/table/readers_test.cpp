@@ -3,7 +3,10 @@
 #include <gtest/gtest.h>
 
 #include <atomic>
+#include <chrono>
 #include <thread>
+
+#include "dataplane/table/bounded_wait.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -51,6 +54,34 @@ TEST(Readers, OfflineAndRemovedReadersAreNotWaitedFor) {
   EXPECT_TRUE(readers.passed(token));
   readers.online(1);  // online after the token, so it cannot use what was unlinked before
   EXPECT_TRUE(readers.passed(token));
+}
+
+TEST(Readers, AHungReaderDelaysTheWriterOnceAndKeepsItsMemory) {
+  Readers readers;
+  readers.add(1);
+  readers.online(1);
+  const auto token = readers.start();
+  // If each call waited for the limit, this would take more than an hour.
+  for (int i = 0; i < 10'000; ++i)
+    readers.await_responsive();
+  EXPECT_FALSE(readers.passed(token));
+  readers.quiescent(1);
+  EXPECT_TRUE(readers.passed(token));
+  const auto start = std::chrono::steady_clock::now();
+  readers.await_responsive();
+  EXPECT_GE(std::chrono::steady_clock::now() - start, kWorkerWaitLimit) << "it is awaited again";
+}
+
+TEST(Readers, OtherReadersAreAwaitedWhileOneHangs) {
+  Readers readers;
+  readers.add(1);
+  readers.online(1);
+  readers.await_responsive();
+  readers.add(2);
+  readers.online(2);
+  const auto start = std::chrono::steady_clock::now();
+  readers.await_responsive();
+  EXPECT_GE(std::chrono::steady_clock::now() - start, kWorkerWaitLimit);
 }
 
 TEST(Readers, SynchronizeReturnsAfterTheReadersBurst) {
