@@ -14,9 +14,20 @@
 namespace sluice::config {
 namespace {
 
-enum DropInIndex : std::uint8_t { kForAfXdp, kForNoIommu, kForTap, kForOtherUsers };
+enum DropInIndex : std::uint8_t {
+  kForVirtualMachine,
+  kForAfXdp,
+  kForNoIommu,
+  kForTap,
+  kForOtherUsers
+};
 
 constexpr std::array kDropIns = {
+    // If the clock advances while the machine is paused, systemd takes the pause for a hang.
+    DropIn{.name = "virtual-machine",
+           .needed_for = "pauses of a virtual machine",
+           .settings = "WatchdogSec=180\n",
+           .grants_privileges = false},
     DropIn{.name = "af-xdp",
            .needed_for = "AF_XDP ports",
            .settings = "CapabilityBoundingSet=CAP_BPF CAP_SYS_ADMIN\n"
@@ -65,7 +76,9 @@ bool is_closed_to_root(std::filesystem::path path, mode_t access, const Machine&
 }  // namespace
 
 std::string DropIn::path() const {
-  return fmt::format("/etc/systemd/system/sluice-dataplane.service.d/sluice-{}.conf", name);
+  // systemd reads drop-ins in alphabetical order, and `systemctl edit` writes override.conf.
+  return fmt::format("/etc/systemd/system/sluice-dataplane.service.d/{}sluice-{}.conf",
+                     grants_privileges ? "" : "10-", name);
 }
 
 std::string DropIn::text() const {
@@ -87,6 +100,7 @@ bool has_no_iommu(const std::string& address, const Machine& machine) {
 std::vector<const DropIn*> needed_drop_ins(const Config& config, const std::string& file,
                                            bool no_iommu, const Machine& machine) {
   std::array<bool, kDropIns.size()> needs{};
+  needs[kForVirtualMachine] = machine.read("/proc/cpuinfo").contains(" hypervisor");
   needs[kForNoIommu] = no_iommu || asks_for_physical_addresses(config.dataplane.eal_args);
   needs[kForOtherUsers] = is_closed_to_root(file, S_IROTH, machine) ||
                           is_closed_to_root(config.log.file, S_IWOTH, machine) ||

@@ -1,6 +1,6 @@
-// What the dataplane's unit withholds although some routers need it, as drop-ins for systemd, and
-// which of them a configuration needs on this machine. `sluice setup` writes them, also when the
-// package is upgraded, and `sluice doctor` names one that is missing. Any thread; no state.
+// Changes that some routers need in the dataplane's unit, as drop-ins for systemd, and which of
+// them a configuration needs on this machine. `sluice setup` writes them, also when the package is
+// upgraded, and `sluice doctor` names one that is missing. Any thread; no state.
 #pragma once
 
 #include <span>
@@ -16,8 +16,9 @@ namespace sluice::config {
 struct DropIn {
   std::string_view name;
   std::string_view needed_for;
-  std::string_view settings;  // lines of the section [Service]
-  bool is_vital = false;      // the dataplane certainly does not start without it
+  std::string_view settings;      // lines of the section [Service]
+  bool is_vital = false;          // the dataplane certainly does not start without it
+  bool grants_privileges = true;  // otherwise it changes a default, which the user can override
 
   std::string path() const;
   std::string text() const;

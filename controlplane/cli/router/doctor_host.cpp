@@ -278,7 +278,13 @@ Findings check_unit(const config::Config& config, const std::string& file,
   for (const auto& drop_in : config::all_drop_ins()) {
     const bool is_needed = std::ranges::find(needed, &drop_in) != needed.end();
     if (is_needed == machine.exists(drop_in.path())) continue;
-    if (is_needed) {
+    if (!drop_in.grants_privileges) {
+      if (!is_needed) continue;
+      found.push_back(
+          {Severity::kNote, "unit",
+           fmt::format("the dataplane's unit is not prepared for {}", drop_in.needed_for),
+           std::string(config::kInstallDropIns)});
+    } else if (is_needed) {
       found.push_back({drop_in.is_vital ? Severity::kStops : Severity::kNote, "unit",
                        fmt::format("the dataplane's unit lacks the drop-in {}, for {}",
                                    drop_in.name, drop_in.needed_for),

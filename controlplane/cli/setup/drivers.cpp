@@ -1,7 +1,10 @@
 #include "controlplane/cli/setup/drivers.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <array>
+#include <charconv>
 #include <string_view>
 
 namespace sluice::cli::setup {
@@ -43,8 +46,33 @@ bool requires_iommu(const System& system, const config::PciDevice& device) {
   return !works_with_uio(system, device) && !vfio_has_no_iommu_mode(system);
 }
 
-bool needs_no_interrupts(const config::PciDevice& device, const std::string& text) {
-  return device.vendor == kAmazon && text.contains("control_path_poll_interval=");
+bool can_poll_admin_queue(const System& system, const config::PciDevice& device) {
+  constexpr unsigned kFirstRelease = 2403;
+  return device.vendor == kAmazon && system.dpdk_release() >= kFirstRelease;
+}
+
+Result<bool> polls_admin_queue(const System& system, const config::PciDevice& device,
+                               const std::string& text) {
+  constexpr std::string_view kKey = "control_path_poll_interval=";
+  constexpr unsigned kLongestMs = 1000;
+  const Words arguments = split(text, ',');
+  const auto found =
+      std::ranges::find_if(arguments, [&](const auto& one) { return one.starts_with(kKey); });
+  if (device.vendor != kAmazon || found == arguments.end()) return false;
+  if (!can_poll_admin_queue(system, device)) {
+    return fail(ErrorCode::kUnsupported,
+                fmt::format("{}: control_path_poll_interval needs DPDK 24.03 or later, but Sluice "
+                            "was built with {}.{:02}; remove the argument",
+                            text, system.dpdk_release() / 100, system.dpdk_release() % 100));
+  }
+  unsigned interval_ms = 0;
+  const char* end = found->data() + found->size();
+  const auto parsed = std::from_chars(found->data() + kKey.size(), end, interval_ms);
+  if (parsed.ec == std::errc() && parsed.ptr == end && interval_ms <= kLongestMs)
+    return interval_ms > 0;  // 0 selects interrupts.
+  return fail(ErrorCode::kInvalidArgument,
+              fmt::format("{}: control_path_poll_interval must be 0 to {} (milliseconds)", text,
+                          kLongestMs));
 }
 
 bool is_netvsc(const System& system, const std::string& interface) {

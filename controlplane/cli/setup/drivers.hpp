@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "controlplane/cli/setup/system.hpp"
 
@@ -16,8 +17,15 @@ inline constexpr const char* kNoIommuSwitch =
 // and the NIC does not work with uio_pci_generic.
 bool requires_iommu(const System& system, const config::PciDevice& device);
 
-// Whether the arguments in `text` make the NIC poll instead, as ENA can in recent DPDK releases.
-bool needs_no_interrupts(const config::PciDevice& device, const std::string& text);
+// Whether the NIC can work with uio_pci_generic by polling its admin queue, as ENA can in recent
+// DPDK releases, and the device argument that turns this on.
+bool can_poll_admin_queue(const System& system, const config::PciDevice& device);
+inline constexpr std::string_view kPollAdminQueue = "control_path_poll_interval=500";
+
+// Whether the arguments of the device string `text` turn this on. Fails if the driver would reject
+// them.
+Result<bool> polls_admin_queue(const System& system, const config::PciDevice& device,
+                               const std::string& text);
 
 // Whether the interface is a synthetic NIC of Hyper-V or Azure.
 bool is_netvsc(const System& system, const std::string& interface);

@@ -170,10 +170,18 @@ class NeedsFinder {
     }
     // A router that already runs this way keeps its NIC.
     const bool is_proven = card.pci && before_.no_iommu && lists(before_, card.pci->address);
-    if (!card.lacks_required_iommu || is_proven ||
-        (card.pci && needs_no_interrupts(*card.pci, device)) ||
+    const auto polls = card.pci ? polls_admin_queue(system_, *card.pci, device) : false;
+    if (!polls) return std::unexpected(polls.error());
+    if (!card.lacks_required_iommu || is_proven || *polls ||
         (!allows_no_iommu() && gets_iommu_at_boot())) {
       return {};
+    }
+    if (card.pci && can_poll_admin_queue(system_, *card.pci)) {
+      return refuse(fmt::format(
+          "without an IOMMU, {} gets no interrupts and must poll its admin queue. {}\nFor kernel "
+          "bypass, use --no-iommu, and add \",{}\" to the NIC's --port option or to its device in "
+          "{}.",
+          card.name, kernel_advice(card), kPollAdminQueue, wishes_.file));
     }
     return refuse(fmt::format(
         "kernel bypass cannot work on {} without an IOMMU, because this kernel's vfio requires one "

@@ -31,6 +31,8 @@ class System {
   virtual std::string session_address() const = 0;
   // The highest speed of a card, which is also known without a link; 0 if the driver does not say.
   virtual std::uint32_t top_speed_mbit(const std::string& interface) const = 0;
+  // The DPDK release that the dataplane is built with, such as 2211 for 22.11.
+  virtual unsigned dpdk_release() const = 0;
 
   // Writes to a file of the kernel.
   virtual Status set(const std::string& path, const std::string& value) = 0;
@@ -65,6 +67,7 @@ class ThisSystem final : public System {
   Words addresses_of(const std::string& interface) const override;
   std::string session_address() const override;
   std::uint32_t top_speed_mbit(const std::string& interface) const override;
+  unsigned dpdk_release() const override;
   Status set(const std::string& path, const std::string& value) override;
   Status switch_on(const std::string& interface) override;
   Result<config::CheckOutput> run(const Words& words, std::chrono::seconds limit) override;

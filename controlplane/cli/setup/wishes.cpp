@@ -28,7 +28,8 @@ std::string add_part(const std::string& part, PortWish& port) {
                        part.contains(':') ? 64 : 24);
   } else if (equals == std::string::npos && part.contains('/')) {
     port.addresses.push_back(part);
-  } else if (!part.empty() && port.devices.size() == 1 && port.devices[0].starts_with("net_")) {
+  } else if (!part.empty() && port.devices.size() == 1 &&
+             (port.devices[0].starts_with("net_") || key == "control_path_poll_interval")) {
     port.devices[0] += "," + part;  // an argument for DPDK, such as iface=wire0
   } else {
     return fmt::format("'{}' is neither an address nor a value for one of the keys {}", part,

@@ -18,7 +18,8 @@ ip tuntap add dev wire2 mode tap
   echo "$tenants"
 } >"$work/r.yaml"
 echo 'dataplane: {eal-args: [--iova-mode=pa]}' >"$work/physical.yaml"
-"$sluice" --json setup --drop-ins --dry-run --config "$work/physical.yaml" | jq -j '.changes[].content' >"$work/drop-in"
+"$sluice" --json setup --drop-ins --dry-run --config "$work/physical.yaml" |
+  jq -j '.changes[].content | select(contains("IOMMU"))' >"$work/drop-in"
 like_unit plain-unit
 like_unit wider-unit "$work/drop-in"
 # In Debian's kernels vfio needs an IOMMU.
@@ -34,7 +35,7 @@ start_guest -append 'console=ttyS0 quiet intel_iommu=off panic=-1' \
 check "without the drop-in, the dataplane names the remedy" \
   refused 'CAP_SYS_ADMIN is missing.*sluice setup --drop-ins' guest 'plain-unit sluice-dataplane --config /etc/r.yaml'
 guest 'sluice setup --drop-ins --config /etc/r.yaml' >"$work/out"
-is "setup writes that drop-in for the dataplane" "$(guest 'cat /etc/systemd/system/sluice-dataplane.*/*.conf')" \
+is "setup writes that drop-in for the dataplane" "$(guest 'cat /etc/systemd/system/sluice-dataplane.*/sluice-*.conf')" \
   "$(<"$work/drop-in")"
 is "the only other one waits for the store's directory" \
   "$(guest 'ls -1 /etc/systemd/system/*/*.conf | grep -v /sluice-dataplane')" \

@@ -198,6 +198,8 @@ TEST_F(DoctorHost, NamesTheDropInsOfTheDataplanesUnit) {
             "NOTE the drop-in af-xdp gives the dataplane privileges that it does not need\n");
   put("/sys/module/vfio/parameters/enable_unsafe_noiommu_mode", "Y");
   EXPECT_TRUE(found().contains("FAIL the dataplane's unit lacks the drop-in no-iommu")) << found();
+  put("/proc/cpuinfo", "flags : fpu hypervisor");
+  EXPECT_TRUE(found().contains("not prepared for pauses of a virtual machine")) << found();
 }
 
 TEST_F(DoctorHost, RecommendsThatSecretsNeedRoot) {

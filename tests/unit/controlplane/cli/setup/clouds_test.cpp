@@ -115,6 +115,41 @@ TEST_F(SetupInCloud, TheWorkersForEnaFollowTheSizeOfTheInstance) {
   EXPECT_EQ(written().dataplane.workers.size(), 2U);
 }
 
+TEST_F(SetupInCloud, EnaPollsItsAdminQueueOnlyWithARecentDpdkAndAPositiveInterval) {
+  system_.add({.name = "eth1", .driver = "ena", .group = ""});
+  set_fact("vendor", "0x1d0f");
+  const auto set_up_with = [&](const std::string& interval) {
+    Wishes polling = wish({"a=eth1,10.0.0.1/24,control_path_poll_interval=" + interval});
+    polling.no_iommu = true;
+    return set_up(polling);
+  };
+  expect_working_advice();
+  EXPECT_THAT(set_up_with("500"), HasSubstr("needs DPDK 24.03 or later"));
+  system_.dpdk = 2411;
+  const auto suggests_polling =
+      AllOf(HasSubstr("\",control_path_poll_interval=500\""), Not(HasSubstr("cannot work")));
+  EXPECT_THAT(set_up(wishes_), suggests_polling);
+  EXPECT_THAT(set_up_with("0"), suggests_polling);
+  for (const char* interval : {"1001", "-1", "5x"})
+    EXPECT_THAT(set_up_with(interval), HasSubstr("must be 0 to 1000")) << interval;
+  EXPECT_THAT(system_.actions, IsEmpty());
+  ASSERT_EQ(set_up_with("500"), "");
+  EXPECT_EQ(system_.driver(1), "uio_pci_generic");
+  EXPECT_THAT(written().ports[0].device, HasSubstr(",control_path_poll_interval=500"));
+}
+
+TEST_F(SetupInCloud, AVirtualMachineGetsALongerWatchdogLimit) {
+  const std::string drop_in =
+      "/etc/systemd/system/sluice-dataplane.service.d/10-sluice-virtual-machine.conf";
+  system_.add({.name = "eth1"});
+  system_.put("/proc/cpuinfo", "flags\t\t: fpu avx hypervisor lahf_lm");
+  ASSERT_EQ(set_up(wishes_), "");
+  EXPECT_THAT(system_.machine().read(drop_in), HasSubstr("\nWatchdogSec=180\n"));
+  system_.put("/proc/cpuinfo", "flags\t\t: fpu avx lahf_lm");
+  ASSERT_EQ(set_up(wishes_), "");
+  EXPECT_FALSE(system_.machine().exists(drop_in));
+}
+
 TEST_F(SetupInCloud, ASmallMtuIsInheritedAndOutlastsTheInterface) {
   system_.add({.name = "eth1", .driver = "gve"});
   system_.put("/sys/class/net/eth1/mtu", "1460");

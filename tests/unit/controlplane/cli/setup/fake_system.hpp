@@ -54,6 +54,7 @@ class FakeSystem final : public System {
 
   std::map<std::string, Words> addresses;
   std::string session;
+  unsigned dpdk = 2211;
   std::string fails;        // each action that contains this text fails
   int fails_at = -1;        // the action with this number fails
   int interrupted_at = -1;  // the user interrupts the action with this number
@@ -139,6 +140,7 @@ class FakeSystem final : public System {
   }
   std::string session_address() const override { return session; }
   std::uint32_t top_speed_mbit(const std::string&) const override { return 25000; }
+  unsigned dpdk_release() const override { return dpdk; }
 
   Status set(const std::string& path, const std::string& value) override {
     if (auto ok = act(path + " " + value); !ok) return ok;
