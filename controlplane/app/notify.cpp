@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <systemd/sd-daemon.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <utility>
 
@@ -12,7 +13,9 @@ namespace sluice::controlplane {
 
 ServiceManager::ServiceManager() : is_there_(std::getenv("NOTIFY_SOCKET") != nullptr) {
   std::uint64_t microseconds = 0;
-  if (::sd_watchdog_enabled(0, &microseconds) > 0) watchdog_ns_ = microseconds * 1000 / 2;
+  // Frequent notifications leave almost the whole limit for a stalled disk or a paused machine.
+  if (::sd_watchdog_enabled(0, &microseconds) > 0)
+    watchdog_ns_ = std::min(microseconds * 1000 / 2, kNsPerSecond);
 }
 
 void ServiceManager::tell(std::string subject, std::string state) {

@@ -25,7 +25,7 @@ class ServiceManager {
   void tell(std::string subject, std::string state);
 
   bool is_there_;
-  std::uint64_t watchdog_ns_ = 0;  // half of systemd's timeout; 0: no watchdog
+  std::uint64_t watchdog_ns_ = 0;  // between notifications; 0: no watchdog
   std::uint64_t next_alive_ns_ = 0;
   std::string status_ = "starting";
   Errands errands_{"systemd"};
