@@ -268,6 +268,13 @@ class Checks {
 
   void check_allowed(std::size_t i) {
     const Tenant& tenant = config_.tenants[i];
+    if (tenant.allow.size() >= kMaxAllowedPerTenant) {
+      const Steps where{"tenants", i, "allow"};
+      report_.warn(mark_of(document_, where), text_of(where),
+                   fmt::format("should have at most {} entries; only the first {} apply, and the "
+                               "tenant's agents cannot address other routers",
+                               kMaxAllowedPerTenant - 1, kMaxAllowedPerTenant));
+    }
     std::map<std::uint16_t, std::size_t> known;
     for (std::size_t a = 0; a < tenant.allow.size(); ++a) {
       const std::uint16_t other = tenant.allow[a].tenant;

@@ -13,6 +13,7 @@
 #include "sluice/base/names.hpp"
 #include "sluice/base/text.hpp"
 #include "sluice/route/agent_rates.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::config {
 namespace {
@@ -78,7 +79,6 @@ std::uint64_t other_memory_mb(const Config& config) {
 void resolve_fleet(const Node& document, Config& config) {
   constexpr std::uint32_t kLargeFleet = 1'000'000;
   constexpr std::uint64_t kRoutesPerMb = 2048;
-  constexpr std::uint64_t kMostRoutes = 33'554'432;
   const std::uint32_t agents = config.store.agents;
   if (!is_given(document, {"limits", "punts-per-second"}))
     config.limits.punts_per_second = request_limit_for(agents);
@@ -89,7 +89,7 @@ void resolve_fleet(const Node& document, Config& config) {
     const std::uint64_t memory_mb = dataplane.memory_mb;
     const std::uint64_t spare_mb = memory_mb - std::min(memory_mb, other_memory_mb(config));
     dataplane.routes = static_cast<std::uint32_t>(std::min(
-        {dataplane.routes + spare_mb * kRoutesPerMb, kMostRoutes, std::uint64_t{agents} / 5}));
+        {dataplane.routes + spare_mb * kRoutesPerMb, kMaxRoutes, std::uint64_t{agents} / 5}));
   }
   if (config.store.base_delta_max == 0)
     config.store.base_delta_max = std::min(kBaseDeltaMax, dataplane.routes / 2);

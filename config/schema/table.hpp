@@ -11,6 +11,7 @@
 #include "config/schema/table_routes.hpp"
 #include "config/schema/table_rules.hpp"
 #include "config/schema/table_tenants.hpp"
+#include "sluice/route/capacity.hpp"
 #include "sluice/route/limits.hpp"
 
 namespace sluice::config {
@@ -117,18 +118,18 @@ inline constexpr std::tuple kDataplaneKeys{
         &Dataplane::routes,
         {.help = "Maximum number of agents in the route table.",
          .min = 1024,
-         .max = 33'554'432,
+         .max = kMaxRoutes,
          .fallback = "131072; up to a fifth of store.agents if that is above a million, as far as "
                      "dataplane.memory-mb has room"}},
     Key{"adjacencies",
         &Dataplane::adjacencies,
-        {.help = "Maximum number of next hops.", .min = 16, .max = kMaxIndex}},
+        {.help = "Maximum number of next hops.", .min = 16, .max = kMaxAdjacencies}},
     Key{"groups",
         &Dataplane::groups,
         {.help = "Maximum number of groups. A group contains the agents that offer the same "
                  "capability.",
          .min = 16,
-         .max = kMaxIndex}},
+         .max = kMaxGroups}},
     Key{"members",
         &Dataplane::members,
         {.help = "Maximum number of agents and routers that are members of groups.",
@@ -139,7 +140,7 @@ inline constexpr std::tuple kDataplaneKeys{
         {.help = "Maximum memory for the member lists of all groups. It is not part of memory-mb, "
                  "and is allocated only when needed.",
          .min = 1,
-         .max = 65'536,
+         .max = kMaxGroupSlots / kGroupSlotsPerMebibyte,
          .unit = "MiB"}},
     Key{"burst",
         &Dataplane::burst,
@@ -222,7 +223,7 @@ inline constexpr std::tuple kPortKeys{
          .unit = "bytes"}},
     Key{"vlan",
         &Port::vlan,
-        {.help = "VLAN ID of all messages on the port; 0: untagged.", .max = 4094}},
+        {.help = "VLAN ID of all messages on the port; 0: untagged.", .max = kMaxVlan}},
     Key{"host-interface",
         &Port::host_interface,
         {.help = "Kernel network interface that receives all traffic except messages.",

@@ -125,7 +125,8 @@ inline constexpr std::tuple kStoreKeys{
          .fallback = "100000, but at most half of dataplane.routes"}},
     Key{"base-interval-s",
         &Store::base_interval_s,
-        {.help = "Minimum time between two builds of a route image.",
+        {.help = "Minimum time between two builds of a route image, unless the route table "
+                 "is nearly full.",
          .change = Change::kLive,
          .max = 86'400,
          .unit = "s"}},

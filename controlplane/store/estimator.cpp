@@ -6,6 +6,7 @@
 #include <cmath>
 
 #include "sluice/route/agent_rates.hpp"
+#include "sluice/route/capacity.hpp"
 #include "sluice/route/limits.hpp"
 #include "sluice/route/worker_caches.hpp"
 
@@ -52,7 +53,6 @@ constexpr std::uint64_t kLeastRoutes = 1024;
 constexpr std::uint64_t kLeastGroups = 16;
 constexpr std::uint64_t kLeastAdjacencies = 64;
 // The largest values that the configuration allows.
-constexpr std::uint64_t kMostRoutes = 33'554'432;
 constexpr std::uint64_t kMostAgents = std::uint64_t{1} << 30;
 constexpr std::uint64_t kMostIndex = std::uint64_t{1} << 20;  // for adjacencies and groups
 constexpr std::uint64_t kMostLease = 86'400;
@@ -209,12 +209,12 @@ RouterSizes router_sizes(const FleetSize& fleet) {
       fleet.delta_routes != 0 ? fleet.delta_routes : std::max(kLeastDelta, fleet.agents / 10);
   const std::uint64_t in_table = fleet.base ? std::min(sizes.agents, 2 * delta) : sizes.agents;
   const std::uint64_t wanted = (with_margin(in_table + others) + kLeastRoutes) / 1024 * 1024;
-  sizes.routes = std::min(wanted, kMostRoutes);
-  if (!fleet.base && wanted > kMostRoutes) {
+  sizes.routes = std::min(wanted, kMaxRoutes);
+  if (!fleet.base && wanted > kMaxRoutes) {
     beyond.push_back(
         fmt::format("the limit is {} routes without base segments, but this fleet needs {} "
                     "including the margin",
-                    kMostRoutes, wanted));
+                    kMaxRoutes, wanted));
   }
   if (fleet.base) sizes.base_delta_max = std::min(delta, (sizes.routes - others) / 2);
 

@@ -33,6 +33,7 @@
 #include "dataplane/table/bounded_wait.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/hash/id_hash.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -327,7 +328,6 @@ Status Router::make_ports() {
 }
 
 Status Router::make_tables() {
-  constexpr std::uint64_t kSlotsPerMebibyte = kMebibyte / sizeof(std::uint32_t);
   const auto& dataplane = config_.dataplane;
   auto placed = ports_->placement();
   // During a replacement, the NICs are not open yet, so only sysfs knows their nodes.
@@ -344,7 +344,7 @@ Status Router::make_tables() {
                                 .adjacencies = dataplane.adjacencies,
                                 .groups = dataplane.groups,
                                 .members = dataplane.members,
-                                .group_slots = dataplane.group_memory_mb * kSlotsPerMebibyte,
+                                .group_slots = dataplane.group_memory_mb * kGroupSlotsPerMebibyte,
                                 .numa_node = node});
   if (!tables) return std::unexpected(tables.error());
   tables_ = std::move(*tables);

@@ -2,16 +2,16 @@
 
 #include <cstring>
 
+#include "sluice/route/capacity.hpp"
+
 namespace sluice::dataplane {
 
 namespace {
 
 using link::CommandKind;
 
-constexpr std::uint16_t kMaxVlan = 4094;
 constexpr std::uint16_t kMinMtu = 68;  // RFC 791
 constexpr std::uint32_t kMaxHoldMs = 600'000;
-constexpr std::uint32_t kMaxTraced = 10'000;
 
 // Checks that the bytes of the body after the kind's own struct are zero.
 bool rest_is_zero(const link::Command& command, std::size_t used) noexcept {
@@ -151,7 +151,7 @@ bool well_formed(const link::Command& command, std::uint16_t ports) noexcept {
       return rest_is_zero(command, sizeof body.settings) && good(body.settings);
     case CommandKind::kTraceStart:
       return rest_is_zero(command, sizeof body.trace_start) && body.trace_start.count >= 1 &&
-             body.trace_start.count <= kMaxTraced;
+             body.trace_start.count <= kMaxTracedMessages;
     case CommandKind::kImageBegin:
       return rest_is_zero(command, sizeof body.image_begin) &&
              !all_zero(body.image_begin.segment, 0) && body.image_begin.number != 0 &&

@@ -4,6 +4,7 @@
 
 #include "dataplane/pipeline/rewrite.hpp"
 #include "dataplane/table/adjacency_table.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::dataplane {
 
@@ -81,7 +82,7 @@ link::SlotHeader inject_header(const Adjacency& to, const Adjacency& way, UdpPor
 bool valid_inject(const link::SlotHeader& header, std::uint16_t ports, std::uint16_t mtu) noexcept {
   if (header.kind != link::SlotKind::kMessage || header.detail != 0) return false;
   if (header.bytes < kEnvelopeBytes || header.bytes > sizeof(link::Slot::data)) return false;
-  if (header.port >= ports || header.vlan > 4094) return false;
+  if (header.port >= ports || header.vlan > kMaxVlan) return false;
   if (header.family != Family::kIpv4 && header.family != Family::kIpv6) return false;
   if (header.local.family() != header.family || header.remote.family() != header.family)
     return false;

@@ -4,6 +4,7 @@
 
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -50,7 +51,7 @@ bool NameMatches::add(const Entry& entry) {
     place->sync_id = entry.sync_id;
     return true;
   }
-  if (size_ == kCapacity) return false;
+  if (size_ == kMaxNameMatches) return false;
   Entries next(entries.size() + 1, entry);
   std::copy(entries.begin(), place, next.begin());
   std::copy_backward(place, entries.end(), next.end());

@@ -17,8 +17,6 @@ namespace sluice::dataplane {
 
 class NameMatches {
  public:
-  static constexpr std::size_t kCapacity = 4'000'000;
-
   struct Entry {
     Id agent;
     Id pattern;

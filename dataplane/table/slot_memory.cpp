@@ -4,7 +4,7 @@
 
 namespace sluice::dataplane {
 
-SlotMemory::SlotMemory(std::uint64_t slots) : capacity_(std::min(slots, kMost)) {
+SlotMemory::SlotMemory(std::uint64_t slots) : capacity_(std::min(slots, kMaxGroupSlots)) {
   for (std::uint64_t first = 0; first < capacity_;) {
     unsigned order = kOrders - 1;
     while (first + (std::uint64_t{kLeast} << order) > capacity_)

@@ -9,22 +9,20 @@
 #include <optional>
 #include <set>
 
+#include "sluice/route/capacity.hpp"
 #include "sluice/route/limits.hpp"
 
 namespace sluice::dataplane {
 
 class SlotMemory {
  public:
-  static constexpr std::uint32_t kLeast = 16;  // slots of 4 bytes: one cache line
-  static constexpr std::uint64_t kMost = std::uint64_t{1} << 32;  // in total
+  static constexpr std::uint32_t kLeast = kSmallestSlotBlock;
 
   // `slots` is a multiple of kLeast.
   explicit SlotMemory(std::uint64_t slots);
 
   // Returns the size of the block for `room` slots, at most kMaxSlots.
-  static std::uint32_t block_size(std::uint32_t room) noexcept {
-    return std::bit_ceil(room < kLeast ? kLeast : room);
-  }
+  static std::uint32_t block_size(std::uint32_t room) noexcept { return slot_block_size(room); }
   // Returns the first slot of a block, or nullopt if no block of this size is free.
   std::optional<std::uint32_t> take(std::uint32_t room);
   void give_back(std::uint32_t first, std::uint32_t room);

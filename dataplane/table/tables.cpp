@@ -8,8 +8,11 @@
 #include <utility>
 
 #include "dataplane/table/router_limits.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::dataplane {
+
+static_assert(kMaxRoutes <= RouteTable::kMaxCapacity);
 
 Result<std::unique_ptr<Tables>> Tables::create(const TableLimits& limits) {
   const auto check = [](std::string_view what, std::size_t value, std::size_t most) -> Status {
@@ -24,7 +27,7 @@ Result<std::unique_ptr<Tables>> Tables::create(const TableLimits& limits) {
   if (auto s = check("groups", limits.groups, kMaxGroups); !s) return std::unexpected(s.error());
   if (auto s = check("members", limits.members, kMaxMembers - 1); !s)
     return std::unexpected(s.error());
-  if (auto s = check("slots", limits.group_slots, SlotMemory::kMost); !s)
+  if (auto s = check("slots", limits.group_slots, kMaxGroupSlots); !s)
     return std::unexpected(s.error());
   auto memory = allocate(limits);
   if (!memory) return std::unexpected(std::move(memory.error()));
@@ -44,9 +47,7 @@ Result<Tables::Memory> Tables::allocate(const TableLimits& limits) {
 Tables::Tables(const TableLimits& limits, Memory memory)
     : adjacencies(std::move(memory.adjacencies), limits.adjacencies, readers),
       members(std::move(memory.members), limits.members, readers),
-      // A capability has a group for messages from routers, and up to three for those from agents.
-      group_slots(std::move(memory.group_slots),
-                  std::min<std::size_t>(4 * limits.groups, kMaxGroups), members, readers),
+      group_slots(std::move(memory.group_slots), group_capacity(limits.groups), members, readers),
       limits_(limits),
       rate_limits_(std::make_unique<RouterLimits>()),
       forwarding_(std::make_unique<const ForwardingState>()) {
@@ -105,7 +106,7 @@ void Tables::note_changes(const Id* ids, const Action* actions, unsigned n,
 void Tables::set_routes(const Id* ids, const Action* actions, unsigned n, RouteChange* changed) {
   assert(delta_);
   add_to_filters(ids, n);
-  if (image_ && delta_->size() + n > delta_->capacity() - reserve()) {
+  if (image_ && delta_->size() + n > room_for_new_routes(delta_->capacity())) {
     set_routes_tight(ids, actions, n, changed);
   } else {
     delta_->set_burst(ids, actions, n, changed);

@@ -172,9 +172,6 @@ class Tables {
   void unreference(Action action);
   void add_to_filters(const Id* ids, unsigned n);
   std::unique_ptr<DeltaFilter> take_filter();
-  // Returns the number of places of the delta that are reserved for changing and deleting routes of
-  // the image. If such a change were refused, an old route would stay in use.
-  std::size_t reserve() const noexcept { return delta_->capacity() / 32; }
   void set_routes_tight(const Id* ids, const Action* actions, unsigned n, RouteChange* changed);
   bool begin_filter();
   void finish_filter();

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "dataplane/table/tables.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::dataplane {
 
@@ -112,7 +113,7 @@ void Tables::set_routes_tight(const Id* ids, const Action* actions, unsigned n,
   for (unsigned i = 0; i < n; ++i) {
     const bool known = delta_->find(ids[i]).kind() != ActionKind::kNone ||
                        image_->contains(delta_->hasher()(ids[i]));
-    const bool room = delta_->size() < delta_->capacity() - reserve();
+    const bool room = delta_->size() < room_for_new_routes(delta_->capacity());
     changed[i] = known || room ? delta_->set(ids[i], actions[i]) : RouteChange{};
   }
 }

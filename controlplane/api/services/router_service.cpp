@@ -15,12 +15,12 @@
 #include "controlplane/routing/link/link.hpp"
 #include "controlplane/state/reload/unsealed_agents.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::controlplane {
 
 namespace {
 
-constexpr std::uint32_t kMaxTraceMessages = 10'000;
 constexpr std::uint32_t kMaxTraceSeconds = 3600;
 
 sluice::Status check_dataplane(const Subsystems& subsystems) {
@@ -129,7 +129,7 @@ grpc::Status RouterService::Trace(grpc::ServerContext* context, const api::Trace
   if (request->has_sequence()) {
     return follow(*context, {*source, *destination, request->sequence()}, *writer);
   }
-  if (request->count() == 0 || request->count() > kMaxTraceMessages) {
+  if (request->count() == 0 || request->count() > kMaxTracedMessages) {
     return {grpc::StatusCode::INVALID_ARGUMENT, "count must be 1 to 10000"};
   }
   if (request->timeout_s() > kMaxTraceSeconds) {

@@ -7,6 +7,7 @@
 #include "controlplane/cli/router/frame.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "sluice/route/capacity.hpp"
 #include "sluice/wire/envelope.hpp"
 
 namespace sluice::cli {
@@ -210,7 +211,7 @@ Outcome trace(Context& c) {
   const auto timeout = c.args.duration("timeout");
   const auto seconds = std::chrono::ceil<std::chrono::seconds>(timeout).count();
   if (seconds < 1 || seconds > 3600) return wrong_usage("--timeout must be 1 s to 1 h");
-  if (c.args.number("count") > 10'000) return wrong_usage("--count must be 1 to 10000");
+  if (c.args.number("count") > kMaxTracedMessages) return wrong_usage("--count must be 1 to 10000");
   api::TraceRequest request;
   request.set_source(c.args.text("source"));
   request.set_destination(c.args.text("destination"));

@@ -10,6 +10,7 @@
 #include "controlplane/routing/tables/router_members.hpp"
 #include "sluice/base/stand_in.hpp"
 #include "sluice/base/traits.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::controlplane {
 
@@ -17,8 +18,6 @@ namespace {
 
 // Minimum for the number of slots of a group whose members have different weights.
 constexpr std::size_t kLongTurn = 4096;
-// The dataplane gives each group a power of two of slots, and at least so many.
-constexpr std::uint32_t kSmallestBlock = 16;
 
 std::optional<std::uint32_t> number_in(std::string_view text, std::uint32_t least,
                                        std::uint32_t most) {
@@ -94,7 +93,7 @@ void GroupWriter::add(AddressGroup& group, std::uint32_t member) {
       // some agents are not in the group.
       const std::size_t before = slots.size();
       if (!programmer_.groups().append(group.local, member)) return;
-      const bool grows = before >= kSmallestBlock && std::has_single_bit(before);
+      const bool grows = before >= kSmallestSlotBlock && std::has_single_bit(before);
       const bool was_skipped = before == 0 && !group.others.empty();
       if (!group.edge.empty() || grows || was_skipped) group.dirty = true;
       return;
@@ -320,7 +319,7 @@ Result<std::size_t> GroupWriter::build(const Id& address, AddressGroup& group) {
 GroupCost GroupWriter::cost(const AddressGroup& group) const {
   const auto block = [this](std::uint32_t handle) {
     const std::size_t slots = handle == kNoIndex ? 0 : programmer_.groups().slots(handle).size();
-    return std::bit_ceil(std::max(static_cast<std::uint32_t>(slots), kSmallestBlock));
+    return slot_block_size(slots);
   };
   GroupCost cost{.groups = static_cast<std::uint32_t>(1 + group.edge.size()),
                  .slots = block(group.local),

@@ -9,6 +9,7 @@
 #include "controlplane/routing/image/file_image.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::controlplane {
 
@@ -80,9 +81,22 @@ void ImageManager::compare_tables() {
       true);
 }
 
+// Returns how many routes may differ from the image before the dataplane rejects new ones. Routes
+// that an image cannot contain always take their places in its table.
+std::uint64_t ImageManager::room_for_differences() const {
+  const std::uint64_t room =
+      image_.current() ? room_for_new_routes(table_routes()) : table_routes();
+  return room - std::min(image_.counts().others, room);
+}
+
 bool ImageManager::table_is_short() const {
   const auto counts = image_.counts();
-  return options_.enabled && counts.uncovered + counts.deleted > table_routes();
+  return options_.enabled && counts.uncovered + counts.deleted > room_for_differences();
+}
+
+// The last eighth of the room is for the agents that register while the image is built and loaded.
+bool ImageManager::is_urgent() const {
+  return different_ > room_for_differences() / 8 * 7;
 }
 
 bool ImageManager::settled() const {
@@ -110,9 +124,9 @@ bool ImageManager::is_due() const {
   const auto now = loop_.monotonic_ns();
   if (!wanted && now < many_until_ns_ && different_ <= room_for_changes()) return false;
   // The interval between builds reduces the load on the disk. A build does not wait for the
-  // interval if changed and deleted routes do not fit into the dataplane's table, because deleted
-  // agents would still be served.
-  return now >= retry_ns_ && (now >= rested_ns_ || table_is_short());
+  // interval if the dataplane's table is nearly full, because new agents would get no route, and
+  // deleted ones would still be served.
+  return now >= retry_ns_ && (now >= rested_ns_ || is_urgent());
 }
 
 // Returns the maximum number of routes that may differ from the image.
@@ -123,8 +137,7 @@ std::uint64_t ImageManager::most_different() const {
 
 // Leaves half of the dataplane's table for routes that change while an image is built and loaded.
 std::uint64_t ImageManager::room_for_changes() const {
-  const std::uint64_t table = table_routes();
-  return (table - std::min(image_.counts().others, table)) / 2;
+  return room_for_differences() / 2;
 }
 
 void ImageManager::tick() {
@@ -167,8 +180,8 @@ void ImageManager::begin_build() {
                              .id = segment,
                              .created_unix_s = realtime_ns() / kNsPerSecond,
                              .threads = options_.threads},
-                 // No limit if routes that do not fit into the table are waiting for the image.
-                 .bytes_per_second = table_is_short() ? 0 : options_.bytes_per_second};
+                 // No limit if the table would fill up in the meantime.
+                 .bytes_per_second = is_urgent() ? 0 : options_.bytes_per_second};
   job_ = std::make_unique<BuildJob>(
       fs_, std::move(plan), [this, run] { loop_.post([this, run] { feed_build(run); }); },
       [this, run, number = number_ + 1](const Result<store::ImageInfo>& built) {

@@ -133,7 +133,9 @@ class ImageManager {
 
   std::uint64_t table_routes() const;
   void compare_tables();
+  std::uint64_t room_for_differences() const;
   bool table_is_short() const;
+  bool is_urgent() const;
   void note_growth();
   bool is_due() const;
   std::uint64_t most_different() const;

@@ -17,22 +17,27 @@ bool has_shrunk(std::uint64_t& most, const std::uint64_t& entries) {
   return now < most;
 }
 
+// An older dataplane reports no capacity for a table that it lacks.
 bool has_room(const std::uint64_t& entries, const std::uint64_t& capacity) {
-  return link::read(entries) < link::read(capacity) / 16 * 15;
+  return link::read(capacity) == 0 || link::read(entries) < link::read(capacity) / 16 * 15;
 }
 
 }  // namespace
 
-bool FullTables::resend_due(const link::TableInfo& tables, std::uint64_t now_ns) {
+bool FullTables::resend_due(const link::TableInfo& tables, std::uint64_t now_ns,
+                            const link::MemberInfo& members) {
   if (!most_) return false;
-  // All three are called, because each maximum must be recorded.
-  const bool routes_shrunk = has_shrunk(most_->routes, tables.routes);
-  const bool adjacencies_shrunk = has_shrunk(most_->adjacencies, tables.adjacencies);
-  const bool groups_shrunk = has_shrunk(most_->groups, tables.groups);
-  const bool shrunk = routes_shrunk || adjacencies_shrunk || groups_shrunk;
+  // No call is skipped, because each maximum must be recorded.
+  const bool shrunk = std::ranges::max(
+      {has_shrunk(most_->routes, tables.routes), has_shrunk(most_->adjacencies, tables.adjacencies),
+       has_shrunk(most_->groups, tables.groups), has_shrunk(most_->members, members.members),
+       has_shrunk(most_->slot_bytes, members.slot_bytes),
+       has_shrunk(most_->grace_pending, tables.grace_pending)});
   const bool room = has_room(tables.routes, tables.routes_capacity) &&
                     has_room(tables.adjacencies, tables.adjacencies_capacity) &&
-                    has_room(tables.groups, tables.groups_capacity);
+                    has_room(tables.groups, tables.groups_capacity) &&
+                    has_room(members.members, members.members_capacity) &&
+                    has_room(members.slot_bytes, members.slot_bytes_capacity);
   if ((!shrunk && !room) || now_ns - resent_ns_ < kResendNs) return false;
   most_.reset();
   resent_ns_ = now_ns;

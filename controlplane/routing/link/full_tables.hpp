@@ -20,7 +20,8 @@ class FullTables {
   void reset() { most_.reset(); }
   // Returns whether to send everything again now. Call this periodically, because it also records
   // how full the tables have been.
-  bool resend_due(const link::TableInfo& tables, std::uint64_t now_ns);
+  bool resend_due(const link::TableInfo& tables, std::uint64_t now_ns,
+                  const link::MemberInfo& members = {});
 
  private:
   // Maximum number of entries since one of the tables was full.
@@ -28,6 +29,9 @@ class FullTables {
     std::uint64_t routes;
     std::uint64_t adjacencies;
     std::uint64_t groups;
+    std::uint64_t members;
+    std::uint64_t slot_bytes;
+    std::uint64_t grace_pending;  // deleted, but their places are not free yet
   };
   std::optional<Entries> most_;  // none: no table was full
   std::uint64_t resent_ns_ = 0;

@@ -18,6 +18,7 @@
 #include "controlplane/routing/link/full_tables.hpp"
 #include "controlplane/routing/link/session.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::controlplane {
 
@@ -381,7 +382,8 @@ struct Link::Impl {
   }
 
   void resend_refused(std::uint64_t now_ns) {
-    if (feed.replaying() || !full_tables.resend_due(status.get()->tables, now_ns)) return;
+    const link::StatusRegion& now = *status.get();
+    if (feed.replaying() || !full_tables.resend_due(now.tables, now_ns, now.members)) return;
     spdlog::info(
         "event=refused_sent_again reason=\"a table that was full has free entries again\"");
     feed.resend();
@@ -525,7 +527,7 @@ Status Link::offer_object(const link::ObjectId& segment, int file, link::ObjectK
 
 Result<std::uint32_t> Link::start_trace(const Id& source, const Id& destination,
                                         std::uint32_t count) {
-  if (count == 0 || count > 10'000)
+  if (count == 0 || count > kMaxTracedMessages)
     return fail(ErrorCode::kInvalidArgument,
                 "the number of messages to trace must be between 1 and 10000");
   link::Command command{};

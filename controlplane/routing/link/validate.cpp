@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "sluice/link/drop_reason.hpp"
+#include "sluice/route/capacity.hpp"
 #include "sluice/route/limits.hpp"
 #include "sluice/wire/envelope.hpp"
 
@@ -76,7 +77,7 @@ std::string_view invalid_field(const link::SlotHeader& header) noexcept {
   if (!dead && header.kind != link::SlotKind::kMessage) return "kind";
   if (header.bytes < kEnvelopeBytes || header.bytes > sizeof(link::Slot::data)) return "bytes";
   if (header.port >= kMaxPorts) return "port";
-  if (header.vlan > 4094) return "vlan";
+  if (header.vlan > kMaxVlan) return "vlan";
   if (header.family != Family::kIpv4 && header.family != Family::kIpv6) return "family";
   if (header.local.family() != header.family) return "local";
   if (header.remote.family() != header.family) return "remote";

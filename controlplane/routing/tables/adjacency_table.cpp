@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "sluice/route/capacity.hpp"
+
 namespace sluice::controlplane {
 
 namespace {
@@ -20,7 +22,7 @@ std::array<std::uint8_t, 16> wire_address(const IpAddress& ip) {
 }  // namespace
 
 Result<std::uint32_t> AdjacencyTable::set(const AdjacencyKey& key, const AdjacencyValue& value) {
-  if (key.port >= kMaxPorts || key.vlan > 4094 || key.destination.is_unspecified())
+  if (key.port >= kMaxPorts || key.vlan > kMaxVlan || key.destination.is_unspecified())
     return fail(ErrorCode::kInvalidArgument,
                 "the port, VLAN or address of a next hop is out of range");
   if (value.source.family() != key.destination.family())

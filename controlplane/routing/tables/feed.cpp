@@ -45,6 +45,7 @@ void Feed::stop() {
 // Sends all objects again. Those that the dataplane already has stay unchanged.
 void Feed::resend() {
   if (!tables_.connection.is_up() || replay_) return;
+  tables_.name_matches.resend();
   tables_.adjacencies.queue_all();
   tables_.members.queue_all();
   tables_.groups.queue_all();

@@ -12,6 +12,7 @@ Id name_pattern_id(std::string_view pattern) {
 
 void NameMatchTable::hold(const Id& pattern, const Id& agent) {
   if (holders_[{pattern, agent}]++ == 0) queue({pattern, agent});
+  if (holders_.size() > capacity_) is_resend_due_ = true;
 }
 
 void NameMatchTable::release(const Id& pattern, const Id& agent) {
@@ -21,6 +22,7 @@ void NameMatchTable::release(const Id& pattern, const Id& agent) {
 void NameMatchTable::tick(std::uint64_t now_ns) {
   constexpr unsigned kReleasesPerTick = 8192;
   now_ns_ = now_ns;
+  if (is_resend_due_) resend();
   for (unsigned done = 0; done < kReleasesPerTick; ++done) {
     if (releases_.empty() || releases_.front().first > now_ns) return;
     const Key key = releases_.front().second;
@@ -44,6 +46,13 @@ void NameMatchTable::queue(const Key& key) {
 
 void NameMatchTable::queue_all() {
   if (is_supported() && !holders_.empty()) replay_from_ = holders_.begin()->first;
+}
+
+void NameMatchTable::resend() {
+  is_resend_due_ = holders_.size() > capacity_;
+  if (is_resend_due_ || !is_supported()) return;
+  queue_all();
+  connection_.notify();
 }
 
 void NameMatchTable::drop_queue() {

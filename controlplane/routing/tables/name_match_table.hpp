@@ -15,6 +15,7 @@
 #include "controlplane/routing/tables/stage.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/ids.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::controlplane {
 
@@ -27,7 +28,8 @@ class NameMatchTable {
   // router, and the time in which another router sends its list again.
   static constexpr std::uint64_t kLingerNs = 30 * kNsPerSecond;
 
-  explicit NameMatchTable(Connection& connection) : connection_(connection) {}
+  explicit NameMatchTable(Connection& connection, std::size_t capacity = kMaxNameMatches)
+      : connection_(connection), capacity_(capacity) {}
 
   // Several routers can report the same agent, so each hold() needs its own release().
   void hold(const Id& pattern, const Id& agent);
@@ -36,6 +38,8 @@ class NameMatchTable {
 
   // The feed calls these functions.
   void queue_all();
+  // Sends all matches again if they fit into the dataplane's table; otherwise, as soon as they do.
+  void resend();
   void drop_queue();
   std::size_t waiting() const noexcept { return queue_.size() + (replay_from_ ? 1 : 0); }
   bool stage_next(Stage& stage);
@@ -47,6 +51,8 @@ class NameMatchTable {
   void queue(const Key& key);
 
   Connection& connection_;
+  std::size_t capacity_;        // of the dataplane's table
+  bool is_resend_due_ = false;  // the dataplane may have rejected matches
   std::map<Key, std::uint32_t> holders_;
   std::deque<std::pair<std::uint64_t, Key>> releases_;  // with the time at which each is due
   std::deque<Key> queue_;

@@ -11,6 +11,7 @@
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/traits.hpp"
+#include "sluice/route/capacity.hpp"
 #include "sluice/route/limits.hpp"
 
 namespace sluice::controlplane {
@@ -98,6 +99,8 @@ std::vector<std::uint16_t> allowed_by(const config::Tenant& tenant) {
   others.reserve(tenant.allow.size());
   for (const auto& allowed : tenant.allow)
     others.push_back(allowed.tenant);
+  if (others.size() > kMaxAllowedPerTenant)
+    others.resize(kMaxAllowedPerTenant);  // the loader warns
   return others;
 }
 
@@ -110,17 +113,16 @@ std::map<std::uint16_t, std::vector<std::string>> limits_of_allowed(const config
 }
 
 void configure_shares(const config::Config& config, Shares& shares) {
-  constexpr std::uint64_t kSlotsPerMebibyte = (1U << 20) / sizeof(std::uint32_t);
   const config::Dataplane& sizes = config.dataplane;
   const std::uint32_t percent = config.limits.reserved_percent;
   std::vector<std::uint16_t> tenants;
   tenants.reserve(config.tenants.size());
   for (const auto& tenant : config.tenants)
     tenants.push_back(tenant.id);
-  // The dataplane has room for four groups of each capability.
-  shares.groups.configure(std::min(4 * sizes.groups, kMaxGroups), percent, tenants);
-  shares.slots.configure(sizes.group_memory_mb * kSlotsPerMebibyte, percent, tenants);
-  shares.routes.configure(sizes.routes, percent, tenants);
+  shares.groups.configure(group_capacity(sizes.groups), percent, tenants);
+  shares.slots.configure(sizes.group_memory_mb * kGroupSlotsPerMebibyte, percent, tenants);
+  shares.routes.configure(config.store.base ? room_for_new_routes(sizes.routes) : sizes.routes,
+                          percent, tenants);
   shares.members.configure(sizes.members, percent, tenants);
   shares.hosts.configure(sizes.adjacencies, percent, tenants);
   shares.time.set_limited(percent != 0 && tenants.size() > 1);

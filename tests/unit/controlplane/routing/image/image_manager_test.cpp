@@ -4,6 +4,7 @@
 #include <random>
 
 #include "image_fixture.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::controlplane {
 namespace {
@@ -277,6 +278,30 @@ TEST_F(ImageManagerTest, MoreRoutesThanTheTableWaitForTheImage) {
   settle();
   expect_right(1000);
   EXPECT_EQ(dataplane_->sent(), 0u);
+}
+
+TEST_F(ImageManagerTest, AnImageIsBuiltBeforeTheDataplaneRejectsNewRoutes) {
+  table_routes_ = 1024;
+  interval_ns_ = 3600 * kNsPerSecond;
+  process_->manager->stop();
+  boot();
+  start();
+  for (unsigned n = 0; n < 600; ++n)
+    set(n, n % 9);
+  settle();
+  now_ns_ += 10 * kNsPerSecond;
+  settle();
+  ASSERT_EQ(manager().info().built, 1u);
+  for (unsigned n = 0; n < 300; ++n)  // an image cannot contain these
+    ASSERT_TRUE(programmer().routes().set(id_of(5000 + n), {ActionKind::kLocal, kNoIndex, 0, 0}));
+  for (unsigned n = 0; n < 1000; ++n) {
+    n < 600 ? remove(n) : set(n, n % 9);
+    now_ns_ += kNsPerSecond;
+    settle();
+    ASSERT_LT(counts().uncovered + counts().deleted + counts().others,
+              room_for_new_routes(table_routes_));
+  }
+  EXPECT_EQ(manager().info().built, 2u) << "the interval still applies while there is room";
 }
 
 TEST_F(ImageManagerTest, ADiskThatCannotTakeItIsTriedAgainLater) {

@@ -53,6 +53,20 @@ TEST_F(FullTablesTest, RoomInEveryTableIsEnough) {
   EXPECT_TRUE(due_after(1));
 }
 
+TEST_F(FullTablesTest, MembersAndTheirSlotsCountToo) {
+  link::MemberInfo members{
+      .members = 16, .members_capacity = 16, .slot_bytes = 1024, .slot_bytes_capacity = 1024};
+  const auto due = [&] { return full_.resend_due(tables_, now_ns_ += 10 * kNsPerSecond, members); };
+  tables_.routes = 0;
+  for (std::uint64_t* used : {&members.members, &members.slot_bytes, &tables_.grace_pending}) {
+    tables_.grace_pending = 1;
+    full_.reported();
+    EXPECT_FALSE(due()) << "room in the other tables does not help";
+    --*used;
+    EXPECT_TRUE(due());
+  }
+}
+
 TEST_F(FullTablesTest, ANewConnectionGetsEverythingAnyway) {
   full_.reported();
   EXPECT_FALSE(due_after(1));
