@@ -8,6 +8,7 @@
 #include "config/change/history.hpp"
 #include "config/check_record.hpp"
 #include "config/config.hpp"
+#include "config/load/running_rules.hpp"
 #include "config/process/arguments.hpp"
 #include "config/process/hangup.hpp"
 #include "controlplane/app/controlplane.hpp"
@@ -53,7 +54,9 @@ int parse_and_run(int argc, char** argv) {
         fmt::print(stderr, "warning: {}\n", line);
     }
   }
-  auto checked = config::check(arguments.config, config::Files::kStart);
+  auto checked = arguments.action == Arguments::Action::kRun
+                     ? config::check_for_start(arguments.config)
+                     : config::check(arguments.config, config::Files::kStart);
   const Warnings warnings = std::move(checked.warnings);
   auto config = config::as_result(std::move(checked));
   if (!config && arguments.tsv) {

@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "config/config.hpp"
+#include "config/load/rule_lines.hpp"
 #include "config/os/read_file.hpp"
 #include "config/os/whole_file.hpp"
 #include "sluice/base/clock.hpp"
@@ -127,7 +128,8 @@ Status LoadedFiles::check_restorable() const {
 
 LoadedFiles copy_loaded(const Config& config, const std::string& file, std::string text,
                         std::uint64_t began_ns) {
-  LoadedFiles loaded{.text = std::move(text), .named = {}};
+  LoadedFiles loaded{
+      .text = std::move(text), .named = {}, .rules = link::write_rules(rule_lines(config))};
   std::size_t room = kMaxCopiedBytes;
   for (const std::string& name : named_files(config)) {
     FileCopy& copy = loaded.named.emplace_back();

@@ -35,6 +35,7 @@ struct FileCopy {
 struct LoadedFiles {
   std::string text;  // of the configuration
   std::vector<FileCopy> named;
+  std::string rules = {};  // link::write_rules() of its content rules
 
   // The first of the files, `file` among them, that has changed since; empty: none has.
   std::string changed(const std::string& file) const;

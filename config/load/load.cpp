@@ -12,6 +12,7 @@
 #include "config/load/reader.hpp"
 #include "config/load/rule_lines.hpp"
 #include "config/load/rules.hpp"
+#include "config/load/running_rules.hpp"
 #include "config/load/saved_files.hpp"
 #include "config/load/shorthand.hpp"
 #include "config/load/unique_agents.hpp"
@@ -76,13 +77,13 @@ class Loader {
   }
 
   // Checks the content rules. Call this after read_files().
-  void check_content_rules(Files files) {
+  void check_content_rules(Files files, const ExistingRules& existing) {
     const std::vector<RuleSource> sources = rule_sources();
     const std::size_t before = report_.count();
     check_rules(sources, config_, report_);
     const bool any = rule_at(config_, 0) != nullptr;
     if (files == Files::kSkip || !any || report_.count() != before) return;
-    compile_rules(sources, config_, files == Files::kStart, report_);
+    compile_rules(sources, config_, files == Files::kStart, existing, report_);
   }
 
   // Checks the agents of all lists and files. Call this after read_files().
@@ -232,7 +233,8 @@ void warn_of_keys_within(const Node& document, Report& report, const Config& con
 }
 
 Checked check_with(std::string_view text, const std::string& filename, Files files,
-                   const ReadNamed& saved, Seal at_least = Seal::kOff) {
+                   const ReadNamed& saved, Seal at_least = Seal::kOff,
+                   const ExistingRules& existing = {}) {
   Checked checked;
   Report report(filename);
   if (auto document = parse_yaml(text, report)) {
@@ -248,7 +250,7 @@ Checked check_with(std::string_view text, const std::string& filename, Files fil
       loader.read_files();
     }
     loader.check_agents();
-    loader.check_content_rules(files);
+    loader.check_content_rules(files, existing);
     check_seal(*document, loader.rule_sources(), checked.config, at_least, report);
     check_jobs(*document, checked.config, report);
   }
@@ -257,9 +259,10 @@ Checked check_with(std::string_view text, const std::string& filename, Files fil
   return checked;
 }
 
-Checked check_file(const std::string& path, Files files, Seal at_least) {
+Checked check_file(const std::string& path, Files files, Seal at_least,
+                   const ExistingRules& existing = {}) {
   const auto text = read_file(path, kMaxFileBytes);
-  if (text) return check_with(*text, path, files, {}, at_least);
+  if (text) return check_with(*text, path, files, {}, at_least, existing);
   Checked checked;
   // The message already names the path.
   checked.diagnostics.push_back({path, 0, 0, {}, text.error().message()});
@@ -278,6 +281,19 @@ Checked check_saved(std::string_view text, const std::string& filename, const Re
 
 Checked check(const std::string& path, Files files) {
   return check_file(path, files, Seal::kOff);
+}
+
+Checked check_for_start(const std::string& path) {
+  return check_file(path, Files::kStart, Seal::kOff, {.are_all = true});
+}
+
+Checked check_change(const std::string& path, std::string_view running_rules) {
+  return check_file(path, Files::kRead, Seal::kOff, {.text = running_rules});
+}
+
+Checked check_changed_text(std::string_view text, const std::string& filename,
+                           std::string_view running_rules) {
+  return check_with(text, filename, Files::kRead, {}, Seal::kOff, {.text = running_rules});
 }
 
 Checked check_as_sealed(const std::string& path, Seal at_least) {

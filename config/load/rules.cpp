@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <chrono>
 #include <map>
 #include <set>
 
@@ -11,6 +12,7 @@
 #include "config/os/rule_program.hpp"
 #include "config/schema/value.hpp"
 #include "config/schema/yaml_hints.hpp"
+#include "sluice/link/tenant_rules.hpp"
 
 namespace sluice::config {
 namespace {
@@ -46,6 +48,9 @@ class RuleChecks {
     if (!tenants_.contains(rule.tenant)) {
       wrong("tenant",
             fmt::format("{} is not a configured tenant; define it in tenants", rule.tenant));
+    }
+    if (++count_ == link::kMaxRules + 1) {
+      wrong("name", fmt::format("a router can have at most {} rules", link::kMaxRules));
     }
     if (++rules_of_[rule.tenant] == link::kMaxRulesPerTenant + 1) {
       wrong("tenant",
@@ -95,9 +100,28 @@ class RuleChecks {
   Report& report_;
   const RuleSource* source_ = nullptr;
   std::size_t rule_ = 0;
+  std::size_t count_ = 0;  // rules of all sources
   std::set<std::string> names_;
   std::map<std::uint16_t, std::size_t> rules_of_;  // number of rules, by tenant
 };
+
+// Existing rules only yield warnings, so they may not delay a start or another tenant's change for
+// longer than this.
+constexpr std::chrono::seconds kTimeForExistingRules{2};
+
+void report_fault(const std::vector<RuleSource>& sources, const Config& config,
+                  const RuleFault& fault, bool is_existing, Report& report) {
+  const bool in_file = fault.rule >= config.rules.size() && sources.size() > 1;
+  const std::size_t at = in_file ? fault.rule - config.rules.size() : fault.rule;
+  const ContentRule& rule = *rule_at(config, fault.rule);
+  // Earlier releases accepted a doubtful pattern, so only `sluice rule check` refuses it.
+  if (is_existing || fault.what.starts_with(link::kDoubtful)) {
+    report.warn({}, "rules", fmt::format("{}: {}", cited(rule.name), fault.what));
+  } else {
+    report_rule(report, sources[in_file ? 1 : 0], at, rule.match.empty() ? "literal" : "match",
+                fault.what);
+  }
+}
 
 }  // namespace
 
@@ -149,28 +173,38 @@ void check_rules(const std::vector<RuleSource>& sources, const Config& config, R
 }
 
 void compile_rules(const std::vector<RuleSource>& sources, const Config& config, bool is_start,
-                   Report& report) {
-  link::RuleText text = rule_lines(config);
-  // A machine that is busy while it starts may measure higher costs.
-  if (is_start) text.cycles *= 4;
-  const auto outcome = RuleProgram().run(RuleTask::kCheck, link::write_rules(text));
-  if (!outcome) {
-    const Steps where{"rules"};
-    return report.warn(mark_of(sources[0].document, where), text_of(where),
-                       "the patterns were not checked: " + outcome.error().message());
-  }
-  for (const RuleFault& fault : outcome->faults) {
-    const bool in_file = fault.rule >= config.rules.size() && sources.size() > 1;
-    const std::size_t at = in_file ? fault.rule - config.rules.size() : fault.rule;
-    const ContentRule* rule = rule_at(config, fault.rule);
-    const char* key = rule != nullptr && rule->match.empty() ? "literal" : "match";
-    // Earlier releases accepted such a pattern, so only `sluice rule check` refuses it.
-    if (rule != nullptr && fault.what.starts_with(link::kDoubtful)) {
-      report.warn({}, "rules", fmt::format("{}: {}", cited(rule->name), fault.what));
-    } else {
-      report_rule(report, sources[in_file ? 1 : 0], at, key, fault.what);
+                   const ExistingRules& existing, Report& report) {
+  using Clock = std::chrono::steady_clock;
+  link::RuleText lines = rule_lines(config);
+  if (is_start) lines.cycles *= link::kRuleCycleTolerance;
+  const std::string text = link::write_rules(lines);
+  const Steps where{"rules"};
+  const Mark mark = mark_of(sources[0].document, where);
+  if (text.size() > link::kMaxRuleTextBytes)
+    return report.add(mark, text_of(where), "the rules list too many agents; use wildcards");
+  const auto tenants = link::split_rules(text).value_or(link::RulesByTenant());
+  auto before = link::split_rules(existing.text).value_or(link::RulesByTenant());
+  Clock::duration time_left = kTimeForExistingRules;
+  std::string unchecked;
+  for (const auto& [tenant, own] : tenants) {
+    const bool is_existing = existing.are_all || before[tenant].text == own.text;
+    if (is_existing && time_left <= Clock::duration::zero()) continue;
+    const auto begin = Clock::now();
+    const auto program = is_existing ? RuleProgram({}, kTimeForExistingRules) : RuleProgram();
+    const auto outcome = program.run(RuleTask::kCheck, own.text);
+    if (is_existing) time_left -= Clock::now() - begin;
+    if (!outcome) {
+      if (!is_existing || outcome.error().code() != ErrorCode::kTimeout)
+        unchecked = outcome.error().message();
+      continue;
+    }
+    for (RuleFault fault : outcome->faults) {
+      fault.rule = own.positions[std::min(fault.rule, own.positions.size() - 1)];
+      report_fault(sources, config, fault, is_existing, report);
     }
   }
+  if (!unchecked.empty())
+    report.warn(mark, text_of(where), "the patterns were not checked: " + unchecked);
 }
 
 }  // namespace sluice::config

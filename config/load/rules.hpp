@@ -31,10 +31,16 @@ void report_rule(Report& report, const RuleSource& source, std::size_t rule, con
 // Finds rules that contradict themselves, each other or the configuration.
 void check_rules(const std::vector<RuleSource>& sources, const Config& config, Report& report);
 
-// Lets sluice-rules compile the rules, and reports its faults at the rules concerned. `sources` as
-// in the configuration: first its own rules, then those of the rules file. `is_start`: tolerates
-// higher costs. Doubtful patterns get warnings with the key "rules".
+// The rules that a router already has, and whose faults are therefore only warnings.
+struct ExistingRules {
+  bool are_all = false;   // the router is starting
+  std::string_view text;  // otherwise: link::write_rules() of the configuration in effect
+};
+
+// Lets sluice-rules compile each tenant's rules, and reports its faults at the rules concerned.
+// `sources` as in the configuration: first its own rules, then those of the rules file. `is_start`:
+// tolerates higher costs. Doubtful patterns get warnings with the key "rules".
 void compile_rules(const std::vector<RuleSource>& sources, const Config& config, bool is_start,
-                   Report& report);
+                   const ExistingRules& existing, Report& report);
 
 }  // namespace sluice::config

@@ -25,7 +25,9 @@ using Clock = std::chrono::steady_clock;
 constexpr std::size_t kMaxOutputBytes = std::size_t{1} << 30;
 constexpr std::size_t kMaxFaultBytes = std::size_t{1} << 20;
 constexpr int kPollMs = 50;
-constexpr int kTryAsBytes = 3;  // exit status; see dataplane/rules/program/program.cpp
+// Exit statuses; see dataplane/rules/program/program.cpp.
+constexpr int kWrongUsage = 2;
+constexpr int kTryAsBytes = 3;
 
 // Paths of the program relative to the folder of the calling program: installed, or in a build
 // directory.
@@ -159,12 +161,15 @@ Result<RuleOutcome> RuleProgram::run(RuleTask task, std::string_view text,
                                      std::string_view messages,
                                      const std::atomic<bool>* cancel) const {
   std::vector<std::string> words{"sluice-rules"};
-  static constexpr const char* kOptions[] = {nullptr, "--check", "--scan"};
-  if (const char* option = kOptions[static_cast<std::size_t>(task)]) words.emplace_back(option);
+  static constexpr const char* kOptions[] = {"--max-end", "--check", "--scan"};
+  words.emplace_back(kOptions[static_cast<std::size_t>(task)]);
   const auto end = Clock::now() + limit_;
   for (;;) {
     int status = 0;
     auto outcome = run_once(path_, words, text, messages, end, cancel, status);
+    // After a downgrade, the installed program is older than the running dataplane.
+    if (outcome && WEXITSTATUS(status) == kWrongUsage && std::erase(words, "--max-end") != 0)
+      continue;
     if (!outcome || WEXITSTATUS(status) != kTryAsBytes) return outcome;
     std::string position = std::to_string(outcome->faults.back().rule);
     if (std::ranges::find(words, position) != words.end()) return outcome;

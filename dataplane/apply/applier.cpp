@@ -9,6 +9,7 @@
 
 #include "dataplane/apply/applier_state.hpp"
 #include "dataplane/apply/command_check.hpp"
+#include "sluice/route/capacity.hpp"
 
 namespace sluice::dataplane {
 
@@ -137,6 +138,10 @@ void Applier::set_stalled(bool is_stalled) {
   state_->publish_small();
 }
 
+void Applier::stand_by(bool on) noexcept {
+  state_->rules.stand_by(on);
+}
+
 void Applier::detach() {
   state_->region = nullptr;
   state_->commands.reset();
@@ -178,7 +183,7 @@ Applier::Progress Applier::run(std::uint32_t budget) {
   }
   s.maintain();
   const bool pruning = s.image.turn(kPruneStep);
-  s.rules.turn();
+  s.rules.turn(monotonic_ns());
   const bool filtering = !s.tables.tend_filter(kFilterStep);
   const bool working = pruning || filtering || s.sweep_passes > 0 || s.reclaiming;
   return more || working ? Progress::kMore : Progress::kIdle;
@@ -365,6 +370,11 @@ void Applier::State::count_event(link::EventKind kind, std::uint64_t count) {
   events.send(event);
 }
 
+bool Applier::has_commands() {
+  bool ok = true;
+  return state_->commands && (state_->commands->available(ok) > 0 || !ok);
+}
+
 bool Applier::prepare_wait() {
   if (state_->sweep_passes > 0 || state_->image.working()) return false;
   return !state_->commands || state_->commands->prepare_wait();
@@ -375,7 +385,7 @@ void Applier::cancel_wait() {
 
 void Applier::offer(link::ObjectKind kind, const link::ObjectId& id, UniqueFd file) {
   if (kind == link::ObjectKind::kRules) return state_->rules.offer(id, std::move(file));
-  if (ObjectIntake* objects = state_->objects_of(kind)) return objects->offer(id, std::move(file));
+  if (kind == link::ObjectKind::kRoutes) return state_->image.objects().offer(id, std::move(file));
   refuse_unknown_kind(state_->events, kind, id);
 }
 int Applier::image_fd() const noexcept {
@@ -385,7 +395,7 @@ int Applier::image_fd() const noexcept {
 bool Applier::is_programmed() const {
   State& s = *state_;
   const bool complete = s.ended && (s.knows_all || monotonic_ns() >= s.ended_ns + kAllRoutesNs);
-  return complete && !s.rules.objects().is_pending() && !s.rules.failed();
+  return complete && s.rules.is_complete();
 }
 
 std::uint8_t Applier::sync_id() const {
@@ -429,11 +439,10 @@ void Applier::publish_status() {
   put(info.groups_capacity, tables.group_slots.capacity());
   put(info.grace_pending, tables.pending());
   auto& members = state_->status.members;
-  constexpr std::uint64_t kSlotBytes = sizeof(std::uint32_t);
   put(members.members, tables.members.size());
   put(members.members_capacity, tables.members.capacity());
-  put(members.slot_bytes, tables.group_slots.memory().used() * kSlotBytes);
-  put(members.slot_bytes_capacity, tables.group_slots.memory().capacity() * kSlotBytes);
+  put(members.slot_bytes, tables.group_slots.memory().used() * kGroupSlotBytes);
+  put(members.slot_bytes_capacity, tables.group_slots.memory().capacity() * kGroupSlotBytes);
 }
 
 }  // namespace sluice::dataplane

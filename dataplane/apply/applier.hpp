@@ -59,12 +59,15 @@ class Applier {
   void detach();
   // Call when the connected control plane stands still, and when it goes on.
   void set_stalled(bool is_stalled);
+  // Call with true while the dataplane that this one replaces still forwards the messages.
+  void stand_by(bool on) noexcept;
 
   enum class Progress : std::uint8_t { kIdle, kMore, kCorrupt };
   // Applies at most `budget` commands, and does a bounded amount of sweeping and reclaiming.
   // Returns kCorrupt if the control plane wrote an invalid ring index; the caller must then end the
   // connection.
   Progress run(std::uint32_t budget);
+  bool has_commands();
 
   // Call before the manager sleeps. Returns true if the command ring is empty; the control plane
   // will then wake the manager for the next command. Call cancel_wait() after the sleep, or if the

@@ -109,7 +109,6 @@ struct Applier::State {
   Refusal commit_object(const link::ObjectRef& body);
   Refusal commit_image(const link::ObjectRef& body);
   Refusal drop_object(link::ObjectKind kind);
-  ObjectIntake* objects_of(link::ObjectKind kind);           // null if the kind is unknown
   std::uint32_t adjacency_slot(std::uint32_t handle) const;  // kNoIndex if the handle is invalid
 
   // Implemented in apply_groups.cpp:

@@ -37,6 +37,9 @@ struct Apply::Impl {
   std::uint64_t beat_ns = 0;
   std::uint64_t status_ns = 0;
   bool stands_by = false;
+  // The control plane offers its content rules before it writes its first command. Commands wait
+  // until those offers have been read, or a starting dataplane could forward without the rules.
+  bool has_first_offers = false;
 
   Impl(std::unique_ptr<LinkServer> s, const BridgeOptions& options, Tables& tables)
       : server(std::move(s)),
@@ -49,6 +52,7 @@ struct Apply::Impl {
     link::Region& region = *server->region();
     events.attach(region);
     applier.attach(region);
+    has_first_offers = false;
     bridge.attach(region);
     beat_ns = 0;
     control_plane.start(monotonic_ns(), its_heartbeat());
@@ -64,8 +68,10 @@ struct Apply::Impl {
     // poll() unmaps the region of an ended connection, so nothing may use the region until detach()
     // has run.
     for (;;) {
+      const bool may_begin = !has_first_offers && applier.has_commands();
       switch (server->poll(applier.sync_id())) {
         case LinkServer::Change::kNone:
+          has_first_offers = has_first_offers || may_begin;
           return;
         case LinkServer::Change::kConnected:
           attach();
@@ -157,7 +163,7 @@ bool Apply::turn() {
   Impl& s = *impl_;
   s.poll_server();
   const std::uint64_t now_ns = monotonic_ns();
-  const auto applied = s.applier.run(kCommandsPerTurn);
+  const auto applied = s.applier.run(s.has_first_offers ? kCommandsPerTurn : 0);
   const auto bridged = s.bridge.run(now_ns);
   // Held messages for a capability may go to an agent behind the other router.
   if (!s.stands_by && s.prober.run(s.applier.links(), now_ns)) s.bridge.adjacencies_changed();
@@ -226,6 +232,7 @@ Status Apply::listen_again() {
 
 void Apply::stand_by(bool on) noexcept {
   impl_->stands_by = on;
+  impl_->applier.stand_by(on);
 }
 
 bool Apply::is_programmed() const {

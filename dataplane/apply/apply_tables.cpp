@@ -197,27 +197,17 @@ Applier::State::Refusal Applier::State::add_to_image(const link::ImageAdjacency&
   return image.add(body, body.handle == kNoIndex ? kNoIndex : adjacency_slot(body.handle));
 }
 
-// Returns the intake for a kind of object. Add new kinds here.
-ObjectIntake* Applier::State::objects_of(link::ObjectKind kind) {
-  switch (kind) {
-    case link::ObjectKind::kRoutes:
-      return &image.objects();
-    case link::ObjectKind::kRules:
-      return &rules.objects();
-  }
-  return nullptr;
-}
-
 Applier::State::Refusal Applier::State::commit_object(const link::ObjectRef& body) {
   if (body.kind == link::ObjectKind::kRoutes) return commit_image(body);
-  ObjectIntake* objects = objects_of(body.kind);
-  return objects != nullptr ? objects->commit(body.segment, sync_id) : RefusedReason::kNotLoaded;
+  if (body.kind == link::ObjectKind::kRules) return rules.commit(body.segment);
+  return RefusedReason::kNotLoaded;
 }
 
 Applier::State::Refusal Applier::State::drop_object(link::ObjectKind kind) {
   if (kind == link::ObjectKind::kRoutes) return image.drop(sync_id);
-  ObjectIntake* objects = objects_of(kind);
-  return objects != nullptr ? objects->drop(sync_id) : RefusedReason::kNotLoaded;
+  if (kind != link::ObjectKind::kRules) return RefusedReason::kNotLoaded;
+  rules.drop();
+  return {};
 }
 
 Applier::State::Refusal Applier::State::commit_image(const link::ObjectRef& body) {

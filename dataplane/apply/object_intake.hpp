@@ -33,14 +33,6 @@ class ObjectIntake {
   ~ObjectIntake();
 
   int fd() const noexcept { return loader_.fd(); }  // readable: call turn()
-  // Whether an object is being loaded or waits for its commit.
-  bool is_pending() const noexcept {
-    return loader_.busy().has_value() || unconfirmed_.has_value() || ready_ != nullptr;
-  }
-
-  std::optional<link::ObjectId> loaded_id() const {  // of the object that waits for its commit
-    return ready_ ? std::optional(ready_->id()) : std::nullopt;
-  }
 
   // Answers with kObjectLoaded or kObjectRefused; at once if the object is already loaded or in
   // use. The offer replaces an object that was not committed.

@@ -1,72 +1,76 @@
-// Receives content rules from the control plane: lets sluice-rules compile their text, puts them
-// into use for the workers, and reports how often they match. After a start of the dataplane, the
-// messages of tenants with a drop rule are refused until their rules are compiled. Part of the
-// applier; manager thread only, except for load().
+// Receives content rules from the control plane, and decides for each tenant what applies to its
+// messages. A tenant's rules come into use when they are compiled and their set is committed; until
+// then, its previous rules stay. After a start of the dataplane there are no previous rules, so a
+// tenant with a drop rule has its messages rejected, however long the compilation fails. Part of
+// the applier; manager thread only.
 #pragma once
 
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
+#include <optional>
+#include <string>
 #include <utility>
-#include <vector>
 
 #include "dataplane/apply/event_sender.hpp"
-#include "dataplane/apply/object_intake.hpp"
-#include "dataplane/pipeline/active_rules.hpp"
+#include "dataplane/apply/rule_compiler.hpp"
+#include "dataplane/apply/rule_publisher.hpp"
 #include "dataplane/rules/name_matches.hpp"
 #include "dataplane/table/tables.hpp"
-#include "sluice/base/rate_limit.hpp"
+#include "sluice/base/unique_fd.hpp"
 #include "sluice/link/status.hpp"
+#include "sluice/link/tenant_rules.hpp"
 
 namespace sluice::dataplane {
 
-class RuleIntake final : public ObjectKeeper {
+class RuleIntake {
  public:
-  using Refusal = ObjectIntake::Refusal;
+  using Refusal = std::optional<link::RefusedReason>;
 
-  RuleIntake(Tables& tables, const link::StatusRegion& status, EventSender& events);
-  ~RuleIntake() override;
+  RuleIntake(Tables& tables, const link::StatusRegion& status, EventSender& events,
+             RuleCompiler::Compile compile = RuleCompiler::run_program);
 
-  ObjectIntake& objects() noexcept { return objects_; }
-  void offer(const link::ObjectId& id, UniqueFd text);
+  // Reports a link::TenantRuleState for each tenant. Answers with kObjectRefused when all tenants
+  // have had an attempt and one has failed, and with kObjectLoaded when all are compiled.
+  void offer(const link::ObjectId& id, UniqueFd file);
+  Refusal commit(const link::ObjectId& id);
+  void drop();  // the control plane has no rules
   Refusal set_match(const link::NameMatch& match, std::uint8_t sync_id);
-  // Processes compiled rules, and reports the counters once a second.
-  void turn();
-  // If the control plane has neither offered nor committed rules in this sync, removes the old ones
-  // after a while. Only an older control plane needs this: the present one removes rules
-  // explicitly.
+  void turn(std::uint64_t now_ns);
+  // If the control plane has not offered rules in this sync, removes the old ones after a while.
+  // Only an older control plane needs this: the present one removes rules explicitly.
   void sweep(std::uint8_t sync_id);
-  // Call when the connection ends. The rules in force stay, and the first ones after a start of the
-  // dataplane are still compiled, because messages are refused until then.
+  // Call when the connection ends. The rules in use stay, and compilations continue.
   void forget();
-  // The control plane has rules, but none are in force, because they were refused.
-  bool failed() const noexcept { return !in_force_ && counters_.refused != 0; }
-
-  // Functions of ObjectKeeper.
-  link::ObjectKind kind() const noexcept override { return link::ObjectKind::kRules; }
-  std::string_view name() const noexcept override { return "rules"; }
-  LoadResult load(int file, const link::ObjectId& expected,
-                  const std::atomic<bool>& cancel) const override;
-  std::shared_ptr<LoadedObject> in_force() const override { return in_force_; }
-  Refusal put_in_force(std::shared_ptr<LoadedObject> next, std::uint8_t sync_id) override;
-  void release(std::shared_ptr<LoadedObject> object) override;
-  std::string facts(const LoadedObject& object) const override;
+  // During a replacement, the old dataplane applies its rules until this one is complete.
+  void stand_by(bool on) noexcept { stands_by_ = on; }
+  // Whether every tenant has the rules that were offered last.
+  bool is_complete() const;
 
  private:
-  struct Rules final : LoadedObject {
-    Rules(const link::ObjectId& set, std::unique_ptr<const RuleSet> rules)
-        : number(set), active(std::move(rules)), reported(3 * active.set().rules().size()) {}
-    const link::ObjectId& id() const noexcept override { return number; }
-    std::uint64_t memory_bytes() const noexcept override { return active.set().memory_bytes(); }
+  struct Tenant {
+    link::TenantRuleText offered;             // no text: the offered set has no rules for it
+    std::shared_ptr<const RuleSet> compiled;  // from `offered`
+    std::optional<RuleCompiler::Failure> failure;
+    std::shared_ptr<TenantVersion> in_use;
+    bool is_starting = false;  // it has waited for its rules since the dataplane started
+    link::TenantRuleState reported;
 
-    link::ObjectId number;
-    ActiveRules active;
-    std::vector<std::uint64_t> reported;  // messages: by rule, then scanned and unread by tenant
+    bool has_rules() const noexcept { return !offered.text.empty(); }
+    bool is_rejected() const noexcept { return is_starting && offered.has_drop_rule; }
   };
+  enum class Answer : std::uint8_t { kNone, kRefused, kLoaded };
 
-  bool refuses_all() const noexcept { return in_force_ && in_force_->active.set().refuses_all(); }
-  void refuse_until_loaded(int text);
-  void report(Rules& rules);
+  void take_offer(link::RulesByTenant texts);
+  void take_outcome(RuleCompiler::Outcome outcome);
+  void update(std::uint64_t now_ns);
+  void adopt_compiled();
+  bool uses_offered(const Tenant& tenant) const;
+  link::TenantRuleState state_of(std::uint16_t id, const Tenant& tenant) const;
+  bool report_states();
+  void answer(std::uint64_t now_ns);
+  void refuse(const link::ObjectId& id, link::ObjectRefusal reason);
   void tidy_names();
 
   Tables& tables_;
@@ -75,17 +79,19 @@ class RuleIntake final : public ObjectKeeper {
   NameMatches names_;
   std::deque<std::pair<Readers::Token, NameMatches::Retired>> retired_names_;
   std::uint8_t names_sweep_ = 0;  // the sync id of a sweep that is still due; 0: none
-  std::shared_ptr<Rules> in_force_;
-  std::uint8_t sync_id_ = 0;  // of the commit
-  std::uint64_t next_report_ns_ = 0;
-  std::uint64_t drop_at_ns_ = 0;  // 0: the control plane wants these rules
-  bool offered_ = false;          // the connected control plane has rules
-  struct {
-    std::uint64_t loading = 0;
-    std::uint64_t refused = 0;
-    std::uint64_t commits = 0;
-  } counters_;
-  ObjectIntake objects_;  // last, so that it is destroyed first: its thread uses this object
+  RulePublisher publisher_;
+  RuleCompiler compiler_;
+  std::map<std::uint16_t, Tenant> tenants_;
+  link::ObjectId offered_{};  // zeros: none
+  link::ObjectId committed_{};
+  std::uint64_t offered_ns_ = 0;
+  Answer answer_ = Answer::kNone;  // the last one for offered_
+  bool is_starting_ = true;        // no control plane has said yet whether there are rules
+  bool has_offer_ = false;         // from the connected control plane
+  bool is_unreadable_ = false;     // the last offer could not be read
+  bool stands_by_ = false;
+  std::optional<std::uint64_t> update_at_ns_;  // when to publish and report changes
+  std::optional<std::uint64_t> drop_at_ns_;
 };
 
 }  // namespace sluice::dataplane

@@ -32,6 +32,10 @@ std::uint16_t raw_tenant(const std::uint8_t* envelope) noexcept {
   return load<std::uint16_t>(envelope + offsetof(Envelope, tenant));
 }
 
+bool is_data(const std::uint8_t* envelope) noexcept {
+  return envelope[offsetof(Envelope, type)] == static_cast<std::uint8_t>(MessageType::kData);
+}
+
 // Returns a bit for each message whose tenant has rules. Optimised for tenants that have none.
 std::uint64_t find_ruled(const Batch& batch, const RuleSet& rules) noexcept {
   const unsigned count = batch.count;
@@ -58,7 +62,7 @@ struct Group {
 [[gnu::always_inline]] inline void add_to_group(const Batch& batch, unsigned i,
                                                 const TenantRules& rules, Group& group) noexcept {
   const std::uint8_t* envelope = batch.envelope[i];
-  if (envelope[offsetof(Envelope, type)] != static_cast<std::uint8_t>(MessageType::kData)) return;
+  if (!is_data(envelope)) return;
   const Content content = content_of(envelope);
   group.unread += content.unread ? 1 : 0;
   if (content.bytes == 0 && rules.without_pattern.empty()) return;
@@ -239,10 +243,22 @@ class Matched {
   Matched(lane, burst, i, number).act(movable);
 }
 
+// Rejects the messages that a rule could match. Registrations and heartbeats pass, so the tenant's
+// agents keep their leases while its rules cannot be compiled.
+[[gnu::noinline]] void reject_tenant(Lane& lane, const Burst& burst,
+                                     std::uint64_t messages) noexcept {
+  for (; messages != 0; messages &= messages - 1) {
+    const auto i = static_cast<unsigned>(std::countr_zero(messages));
+    if (is_data(lane.batch.envelope[i]) && sent_by_agent(lane, burst, i))
+      refuse_message(lane.batch, i, DropReason::kRulesLoading);
+  }
+}
+
 void scan_tenant(Lane& lane, const Burst& burst, std::size_t tenant,
                  std::uint64_t messages) noexcept {
   const RuleSet& set = burst.rules->set();
   const TenantRules& rules = set.tenants()[tenant];
+  if (rules.is_rejected) return reject_tenant(lane, burst, messages);
   RuleWorker& own = set.worker(lane.config.worker);
   Group group;
   // Messages that will be refused anyway are not scanned. So the rate also bounds the time of the
@@ -298,12 +314,6 @@ void apply_rules(Lane& lane, const Burst& burst) noexcept {
   std::uint64_t ruled = find_ruled(lane.batch, set);
   if (burst.released) [[unlikely]]
     return recheck_released(lane, burst, ruled);
-  if (set.refuses_all()) [[unlikely]] {
-    lane.batch.refused = ruled;
-    lane.batch.refusal.fill(DropReason::kRulesLoading);
-    lane.batch.plain &= ~ruled;
-    return;
-  }
   while (ruled != 0) {
     const auto tenant_of = [&](std::uint64_t message) {
       return raw_tenant(lane.batch.envelope[std::countr_zero(message)]);

@@ -14,7 +14,6 @@ namespace sluice::dataplane {
 
 inline constexpr std::uint64_t kCompiledMagic = 0x3153454c55524c53;      // "SLRULES1"
 inline constexpr std::size_t kMaxDatabaseBytes = std::size_t{16} << 20;  // of one tenant
-inline constexpr std::size_t kMaxRuleIds = 1'000'000;                    // in all from and to
 
 struct CompiledHeader {
   std::uint64_t magic;
@@ -53,7 +52,9 @@ struct CompiledRule {
   link::RuleAction action;
   std::uint8_t traffic_class;
   RuleTest test;
-  std::uint8_t reserved;
+  // A match that ends after this many bytes does not count; 0: no limit. Dataplanes up to 0.6.0
+  // ignore this field, so their databases contain the limit (TenantInput::has_max_offsets).
+  std::uint8_t max_end;
   std::uint32_t rate;
   std::uint32_t burst;
   std::uint32_t every;
@@ -61,6 +62,7 @@ struct CompiledRule {
   CompiledIds to;
   Id address;
 };
+static_assert(link::kMaxScannedBytes - 1 <= UINT8_MAX, "the widest rule needs no max_end");
 static_assert(sizeof(CompiledHeader) == 24 && sizeof(CompiledTenant) == 48 &&
               sizeof(CompiledRule) == 52);
 

@@ -5,6 +5,7 @@
 
 #include "dataplane/rules/name_matches.hpp"
 #include "sluice/base/bytes.hpp"
+#include "sluice/link/tenant_rules.hpp"
 #include "sluice/route/limits.hpp"
 
 namespace sluice::dataplane {
@@ -56,7 +57,7 @@ Result<std::unique_ptr<const RuleSet>> RuleSet::create(std::span<const std::uint
     return damaged("they have no header");
   }
   if (header.tenants > link::kMaxRules || header.rules > link::kMaxRules ||
-      header.ids > kMaxRuleIds) {
+      header.ids > link::kMaxRuleIds) {
     return damaged("there are too many");
   }
   std::unique_ptr<RuleSet> set(new RuleSet);
@@ -68,12 +69,40 @@ Result<std::unique_ptr<const RuleSet>> RuleSet::create(std::span<const std::uint
   return set;
 }
 
-std::unique_ptr<const RuleSet> RuleSet::refusing(std::span<const std::uint16_t> tenants) {
+Result<std::unique_ptr<const RuleSet>> RuleSet::join(std::span<const Part> parts, unsigned workers,
+                                                     const NameMatches* names) {
   std::unique_ptr<RuleSet> set(new RuleSet);
-  set->refuses_all_ = true;
-  for (const std::uint16_t tenant : tenants)
-    set->has_rules_[Big16(tenant).raw()] = 1;
+  set->names_ = names;
+  for (const auto& [id, compiled, positions] : parts) {
+    set->has_rules_[Big16(id).raw()] = 1;
+    if (!compiled) {
+      set->tenants_.push_back({.tenant = id, .is_rejected = true});
+      continue;
+    }
+    if (compiled->tenants_.size() != 1 || compiled->tenants_[0].tenant != id ||
+        compiled->rules_.size() != positions.size()) {
+      return damaged("they are not those of the tenant");
+    }
+    set->tenants_.emplace_back(compiled->tenants_[0]).first =
+        static_cast<std::uint32_t>(set->rules_.size());
+    for (std::size_t i = 0; i < positions.size(); ++i) {
+      RuleEntry& rule = set->rules_.emplace_back(compiled->rules_[i]);
+      rule.is.position = positions[i];
+      rule.names = names;
+    }
+    set->memory_bytes_ += compiled->memory_bytes_;
+    set->parts_.push_back(compiled);
+  }
+  if (auto ok = set->make_workers(workers); !ok) return std::unexpected(ok.error());
   return set;
+}
+
+std::unique_ptr<const RuleSet> RuleSet::refusing(std::span<const std::uint16_t> tenants) {
+  std::vector<Part> parts;
+  for (const std::uint16_t tenant : tenants)
+    parts.push_back({.tenant = tenant});
+  std::ranges::sort(parts, {}, &Part::tenant);
+  return std::move(*join(parts, kMaxWorkers));
 }
 
 Status RuleSet::read_rules(std::span<const std::uint8_t> compiled, const CompiledHeader& header) {
@@ -133,7 +162,7 @@ Status RuleSet::read_databases(std::span<const std::uint8_t> compiled, const Com
     hs_database_t* made = nullptr;
     const auto* bytes = reinterpret_cast<const char*>(compiled.data() + where.offset);
     const hs_error_t error = ::hs_deserialize_database(bytes, where.bytes, &made);
-    database.reset(made);
+    database.reset(made, ::hs_free_database);
     switch (error) {
       case HS_SUCCESS:
         memory_bytes_ += where.bytes;

@@ -1,6 +1,6 @@
 // The content rules in use: for each tenant a Hyperscan database, and what its rules do. A worker
-// needs only one byte to determine whether a tenant has rules. Created by the object loader's
-// thread, published by the manager (Tables::rules), freed when no worker sees it any more.
+// needs only one byte to determine whether a tenant has rules. Each tenant's set is created by a
+// background thread. The manager joins these sets and publishes the result (Tables::rules).
 // Constant, except for the part of each worker (RuleWorker), which only that worker changes.
 #pragma once
 
@@ -21,11 +21,8 @@ namespace sluice::dataplane {
 class NameMatches;
 
 struct RuleDatabase {
-  struct Free {
-    void operator()(hs_database_t* database) const noexcept { ::hs_free_database(database); }
-  };
-  std::unique_ptr<hs_database_t, Free> single;
-  std::unique_ptr<hs_database_t, Free> joined;  // null: payloads are scanned one by one
+  std::shared_ptr<const hs_database_t> single;
+  std::shared_ptr<const hs_database_t> joined;  // null: payloads are scanned one by one
 };
 
 // An action, with the ids that the rule is limited to.
@@ -41,6 +38,7 @@ struct RuleEntry {
 
 struct TenantRules {
   std::uint16_t tenant = 0;
+  bool is_rejected = false;  // its rules are not compiled yet, so its messages are dropped
   std::uint32_t head_bytes = 0;
   std::uint32_t first = 0;  // number of its first rule in RuleSet::rules()
   std::uint32_t count = 0;
@@ -74,6 +72,15 @@ class RuleSet {
   static Result<std::unique_ptr<const RuleSet>> create(std::span<const std::uint8_t> compiled,
                                                        unsigned workers,
                                                        const NameMatches* names = nullptr);
+  struct Part {
+    std::uint16_t tenant = 0;
+    std::shared_ptr<const RuleSet> compiled;   // only this tenant's rules; null: see is_rejected
+    std::span<const std::uint32_t> positions;  // replace CompiledRule::position
+  };
+  // Creates a set that shares the databases of the parts, which must be sorted by tenant. Fails
+  // with kExhausted, or with kCorrupt if a part does not match its positions.
+  static Result<std::unique_ptr<const RuleSet>> join(std::span<const Part> parts, unsigned workers,
+                                                     const NameMatches* names = nullptr);
   // Creates a set without patterns, for the time until the rules are compiled: all messages of
   // these tenants are refused.
   static std::unique_ptr<const RuleSet> refusing(std::span<const std::uint16_t> tenants);
@@ -83,7 +90,6 @@ class RuleSet {
   // Returns a number that is not 0 if the tenant has rules. `raw_tenant` is in the order of the
   // envelope's bytes.
   std::uint8_t has_rules(std::uint16_t raw_tenant) const noexcept { return has_rules_[raw_tenant]; }
-  bool refuses_all() const noexcept { return refuses_all_; }
   // Returns the position of a tenant's rules in tenants(); the tenant must have rules.
   std::size_t find(std::uint16_t tenant) const noexcept;
 
@@ -105,10 +111,10 @@ class RuleSet {
   std::vector<TenantRules> tenants_;  // ascending
   std::vector<RuleEntry> rules_;
   std::vector<Id> ids_;
+  std::vector<std::shared_ptr<const RuleSet>> parts_;  // own the ids of a joined set
   const NameMatches* names_ = nullptr;
   std::vector<std::unique_ptr<RuleWorker>> workers_;
   std::size_t memory_bytes_ = 0;
-  bool refuses_all_ = false;
 };
 
 }  // namespace sluice::dataplane

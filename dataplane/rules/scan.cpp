@@ -15,11 +15,12 @@ struct Search {
   std::uint32_t best = kNoRule;
 };
 
-int on_match(unsigned rule, unsigned long long, unsigned long long, unsigned,
+int on_match(unsigned rule, unsigned long long, unsigned long long end, unsigned,
              void* context) noexcept {
   Search& search = *static_cast<Search*>(context);
-  if (rule < search.best &&
-      search.rules[rule].applies(*search.payload.source, *search.payload.destination)) {
+  const RuleEntry& entry = search.rules[rule];
+  if (rule < search.best && (entry.is.max_end == 0 || end <= entry.is.max_end) &&
+      entry.applies(*search.payload.source, *search.payload.destination)) {
     search.best = rule;
   }
   return search.best == 0 ? 1 : 0;  // no other rule comes before the first one

@@ -132,5 +132,34 @@ start_controlplane r
 check "the dataplane refuses them" wait_for state_is refused
 sleep 5.5 # it would drop rules that the control plane no longer has
 is "the previous ones remain in use" "$(wait_s=60 says eva 'password = 1234' 2)" "refused by a rule=2"
+
+# ---- After a restart, one tenant's pattern is invalid, and the compiler fails for the other one.
+stop r-cp
+stop r-dp
+broken="  - {name: broken, tenant: 2, match: '(abc', action: drop}"
+with_rules "$secret
+$broken"
+start_dataplane r
+start_controlplane r
+plug 1
+plug 2
+wait_ready r
+effects() { get '[.pending[]? | select(.failure != "") | "\(.tenant)=\(.effect)"] | join(" ")' rule list; }
+becomes "rule list names the tenants whose messages are rejected" "1=rejected 2=rejected" effects
+is "no message passes" "$(wait_s=60 says eva hello 2 | sed 's/.*=//') $(counted forwarded)" "2 0"
+rm "$work/fail"
+becomes "a retry gives tenant 1 its rules" "2=rejected" effects
+is "which then apply" "$(wait_s=60 says eva 'password = 1234' 2)" "refused by a rule=2"
+faults() { ask status || true; }
+check "status names the other tenant and its rule" \
+  mentions 'tenant 2: the dataplane could not compile the rule broken; all its messages are rejected' faults
+with_rules "  - {name: greetings, tenant: 1, literal: greeting, action: drop}
+$broken"
+check "the invalid pattern does not block a change for tenant 1" ask config reload
+greeting_notices() { says eva 'a greeting' 1; }
+becomes "whose new rules apply" "refused by a rule=1" greeting_notices
+with_rules "$secret"
+ask config reload >"$work/out"
+check "removing the pattern ends the problem" wait_for state_is "in use"
 check "every message is accounted for" wait_for accounted
 finish

@@ -308,6 +308,21 @@ TEST_F(Rules, TenantWaitsForItsRules) {
   EXPECT_NE(world_.counters().find("0.rules_loading=1"), std::string::npos);
 }
 
+TEST_F(Rules, ATenantThatWaitsDoesNotAffectAnother) {
+  const std::array<std::uint32_t, 1> positions{0};
+  const std::array parts{
+      dataplane::RuleSet::Part{kTenant,
+                               std::move(*dataplane::load_rules(dataplane::compile(
+                                   {.rules = {{.tenant = kTenant, .pattern = "secret"}}}))),
+                               positions},
+      dataplane::RuleSet::Part{.tenant = kTenant + 1}};
+  active_ = std::make_unique<ActiveRules>(std::move(*dataplane::RuleSet::join(parts, 1)));
+  world_.tables().rules.store(active_.get());
+  EXPECT_EQ(send(saying("no harm")), delivered(saying("no harm")));
+  EXPECT_TRUE(send(saying("a secret")).empty());
+  EXPECT_EQ(matches(0), 1u);
+}
+
 TEST_F(Rules, TraceNamesTheRule) {
   use({{.pattern = "none"}, {.pattern = "secret"}});
   world_.trace({}, World::agent_id(kReceiver), 1);

@@ -156,12 +156,18 @@ void fill_local_ports(const Subsystems& subsystems, const link::StatusRegion& st
   });
 }
 
-std::string rules_fault(RulesState state) {
-  if (state == RulesState::kRefused)
-    return "the dataplane could not compile the rules; see its log for the reason";
-  return state == RulesState::kNotSupported
-             ? "the dataplane's release does not support content rules"
-             : "";
+// A compilation that is still running is a problem only if messages are rejected in the meantime.
+std::string rules_fault(const RuleManager& rules) {
+  constexpr unsigned kMostNamed = 5;
+  std::string text;
+  unsigned count = 0;
+  for (const PendingTenant& pending : rules.pending_tenants()) {
+    if (pending.failure.empty() && pending.effect != link::RulesEffect::kRejected) continue;
+    if (++count <= kMostNamed) text += (text.empty() ? "" : ". ") + describe(pending);
+  }
+  if (count > kMostNamed)
+    text += ". `sluice rule list` shows " + std::to_string(count - kMostNamed) + " more";
+  return text;
 }
 
 }  // namespace
@@ -218,7 +224,7 @@ void fill_facts(const Subsystems& subsystems, health::Facts& facts) {
   facts_of::fill_local_ports(subsystems, *status, facts);
   facts.members = {"members", link::read(status->members.members),
                    link::read(status->members.members_capacity)};
-  facts.rules_fault = facts_of::rules_fault(subsystems.rules.state());
+  facts.rules_fault = facts_of::rules_fault(subsystems.rules);
   for (std::size_t number = 0; number < kDropReasons; ++number) {
     const auto reason = static_cast<DropReason>(number);
     if (facts_of::is_intended(reason)) continue;

@@ -8,6 +8,13 @@ grpc::Status RulesService::List(grpc::ServerContext*, const api::ListRulesReques
   control_.run([&] {
     const RuleManager& manager = subsystems_.rules;
     reply->set_state(std::string(to_string(manager.state())));
+    for (const PendingTenant& pending : manager.pending_tenants()) {
+      auto& to = *reply->add_pending();
+      to.set_tenant(pending.tenant);
+      to.set_effect(std::string(words_for(pending.effect).label));
+      to.set_failure(pending.failure);
+      to.set_text(describe(pending));
+    }
     auto scans = manager.scans();
     for (const RuleManager::Rule& rule : manager.rules()) {
       scans.try_emplace(rule.tenant);

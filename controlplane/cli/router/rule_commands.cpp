@@ -23,6 +23,8 @@ std::string render_list(const api::ListRulesReply& r, const Paint& paint) {
   const bool good = r.state() == "in use" || r.state() == "none";
   std::string text =
       fmt::format("state  {}\n", good ? paint.good(r.state()) : paint.bad(r.state()));
+  for (const auto& pending : r.pending())
+    text += paint.warn(printable(pending.text())) + '\n';
   for (const auto& scans : r.scans()) {
     text += fmt::format("tenant {}: {} scanned, {} cycles each", scans.tenant(),
                         counted(scans.messages(), "message"),

@@ -4,6 +4,7 @@
 #include <sys/mman.h>
 
 #include <algorithm>
+#include <bit>
 #include <cerrno>
 #include <cstring>
 
@@ -15,18 +16,15 @@ namespace sluice::controlplane {
 
 namespace {
 
-// Factor for the limit that the dataplane gets, because it measures the cost again, with higher
-// results on a busy machine.
-constexpr std::uint32_t kTolerance = 4;
 // A dataplane without link::kNameMatches needs the ids of all matching agents in the rules' text.
 // It spends at most a tenth of its time on recompiling the rules for new agents.
 constexpr std::uint64_t kRestFactor = 10;
 constexpr std::uint64_t kLeastRestNs = kNsPerSecond;
 constexpr std::size_t kKnownSets = 8;
-// Refused rules are offered again, because the dataplane may only have been too busy to compile
-// them in time. The pause doubles each time.
-constexpr std::uint64_t kFirstPauseNs = 60 * kNsPerSecond;
-constexpr std::uint64_t kLongestPauseNs = 3600 * kNsPerSecond;
+// An older dataplane does not retry by itself, and may be forwarding without rules, so refused
+// rules are offered again. The pause doubles each time.
+constexpr std::uint64_t kFirstPauseNs = kNsPerSecond;
+constexpr std::uint64_t kLongestPauseNs = 60 * kNsPerSecond;
 
 void add_name_patterns(const std::vector<std::string>& agents, std::set<std::string>& patterns) {
   for (const std::string& agent : agents)
@@ -95,7 +93,7 @@ void RuleManager::make_text() {
     retire_patterns();
     return enter(RulesState::kNone);
   }
-  lines.cycles *= kTolerance;
+  lines.cycles *= link::kRuleCycleTolerance;
   const std::string text = link::write_rules(lines);
   const link::ObjectId next = id_of_name(text).bytes;
   if (next == set_) {
@@ -144,18 +142,67 @@ void RuleManager::end_counts() {
       counter.end();
 }
 
-// The dataplane has compiled the present set. If it used another one in the meantime, for instance
-// before the configuration was rolled back, the set counts from 0 again.
-void RuleManager::use_set() {
+// If the dataplane used another set in the meantime, for instance before the configuration was
+// rolled back, the present set counts from 0 again.
+void RuleManager::commit_set() {
   if (in_use_ && *in_use_ != set_) end_set(short_of(set_));
   in_use_ = set_;
-  pause_ns_ = 0;
   settings_.use_rules(set_);
+}
+
+// The dataplane has compiled the rules of all tenants.
+void RuleManager::use_set() {
+  commit_set();
+  pause_ns_ = 0;
   retire_patterns();
   enter(RulesState::kInUse);
 }
 
+// The set is committed at the first report, so that no tenant waits for another one's rules.
+void RuleManager::take_state(const link::TenantRuleState& state) {
+  if (!text_ || state.set != short_of(set_)) return;
+  if (tenant_states_.empty()) commit_set();
+  const auto before = std::exchange(tenant_states_[state.tenant], state);
+  if (state.failure == link::RulesFailure::kNone) return;
+  state_ = RulesState::kRefused;
+  if (before == state) return;
+  log(fmt::format("event=rules_refused tenant={} effect=\"{}\" remedy=\"see the dataplane's log\"",
+                  state.tenant, words_for(state.effect).text),
+      true);
+}
+
+std::string RuleManager::failure_of(const link::TenantRuleState& state) const {
+  if (state.failure == link::RulesFailure::kNone) return {};
+  const auto& names = sets_.back().names;
+  if (state.failure == link::RulesFailure::kRule && state.rule < names.size())
+    return fmt::format("the dataplane could not compile the rule {}", names[state.rule]);
+  return "the dataplane could not run sluice-rules or load its output";
+}
+
+std::vector<PendingTenant> RuleManager::pending_tenants() const {
+  std::vector<PendingTenant> pending;
+  if (state_ == RulesState::kNone || state_ == RulesState::kWaiting || state_ == RulesState::kInUse)
+    return pending;
+  for (const auto& [tenant, state] : tenant_states_) {
+    if (state.effect != link::RulesEffect::kApplied)
+      pending.push_back({tenant, state.effect, failure_of(state)});
+  }
+  if (!tenant_states_.empty() || state_ == RulesState::kCompiling) return pending;
+  std::set<std::uint16_t> tenants;
+  for (std::size_t i = 0; const auto* rule = config::rule_at(config_, i); ++i)
+    tenants.insert(rule->tenant);
+  for (const std::uint16_t tenant : tenants) {
+    pending.push_back({tenant, link::RulesEffect::kUnknown,
+                       state_ == RulesState::kRefused
+                           ? "the dataplane could not compile the rules"
+                           : "the dataplane's release does not support these content rules"});
+  }
+  return pending;
+}
+
 void RuleManager::count(const link::RuleCounts& counts) {
+  if (counts.rule == link::kTenantRuleState)
+    return take_state(std::bit_cast<link::TenantRuleState>(counts));
   const auto known = std::ranges::find(sets_, counts.set, &KnownSet::set);
   if (known == sets_.end()) return;
   if (counts.rule == kNoIndex) return scans_[counts.tenant].update(counts);
@@ -168,6 +215,7 @@ void RuleManager::count(const link::RuleCounts& counts) {
 
 void RuleManager::offer() {
   if (!text_) return;
+  tenant_states_.clear();
   if (link_.state() < LinkState::kSyncing) return enter(RulesState::kWaiting);
   const bool asks_for_unread =
       std::ranges::any_of(config_.rules, &config::ContentRule::unreadable) ||
@@ -211,7 +259,7 @@ void RuleManager::on_state(LinkState state) {
       end_counts();
       in_use_.reset();
     }
-    if (!text_) {
+    if (state_ == RulesState::kNone) {
       settings_.use_rules(std::nullopt);
       in_use_ = link::ObjectId{};
     }
@@ -260,10 +308,11 @@ void RuleManager::tick(std::uint64_t now_ns) {
   }
   const std::uint64_t rest_ns = std::max(kLeastRestNs, kRestFactor * compile_ns_);
   if (state_ == RulesState::kNone || state_ == RulesState::kCompiling) return;
-  if (now_ns < offered_ns_ + (text_ ? rest_ns : kFirstPauseNs)) return;
+  if (now_ns < offered_ns_ + rest_ns) return;
   if ((patterns_.take_change() && !has_name_table_) || !text_) return make_text();
   if (state_ == RulesState::kWaiting && link_.state() >= LinkState::kSyncing) offer();
-  if (state_ == RulesState::kRefused && now_ns >= offered_ns_ + pause_ns_) offer();
+  if (state_ == RulesState::kRefused && tenant_states_.empty() && now_ns >= offered_ns_ + pause_ns_)
+    offer();
 }
 
 std::optional<std::uint64_t> RuleManager::unread(std::uint16_t tenant) const {

@@ -1,6 +1,6 @@
 // Sends the configured content rules to the dataplane, again on each connection, and collects their
-// counters. The dataplane receives the rules as text and compiles them itself; until it has done
-// so, the previous rules remain in use. Control thread only.
+// counters. The dataplane receives the rules as text and compiles them itself, and reports for
+// each tenant what applies to its messages in the meantime. Control thread only.
 #pragma once
 
 #include <deque>
@@ -14,6 +14,7 @@
 #include "config/config.hpp"
 #include "controlplane/delivery/rules/agent_patterns.hpp"
 #include "controlplane/delivery/rules/rule_counts.hpp"
+#include "controlplane/delivery/rules/tenant_states.hpp"
 #include "controlplane/routing/link/link.hpp"
 #include "controlplane/routing/tables/programmer.hpp"
 #include "sluice/base/unique_fd.hpp"
@@ -26,7 +27,7 @@ enum class RulesState : std::uint8_t {
   kWaiting = 1,    // for a dataplane
   kCompiling = 2,  // in the dataplane
   kInUse = 3,
-  kRefused = 4,       // the dataplane could not compile them; its log has the reason. Offered again
+  kRefused = 4,       // the dataplane could not compile some tenant's rules, and tries again
   kNotSupported = 5,  // the dataplane is of an older release
 };
 constexpr std::string_view to_string(RulesState state) noexcept {
@@ -80,6 +81,8 @@ class RuleManager {
   RulesState state() const noexcept {
     return patterns_.is_searching() ? RulesState::kCompiling : state_;
   }
+  // The tenants whose configured rules the connected dataplane does not use.
+  std::vector<PendingTenant> pending_tenants() const;
 
  private:
   // The names of the rules of a set, by position.
@@ -99,7 +102,10 @@ class RuleManager {
   void remember_set(const link::RuleText& text);
   void end_set(std::uint64_t set);
   void end_counts();
+  void commit_set();
   void use_set();
+  void take_state(const link::TenantRuleState& state);
+  std::string failure_of(const link::TenantRuleState& state) const;
   void count(const link::RuleCounts& counts);
   void offer();
   void enter(RulesState state);
@@ -124,8 +130,10 @@ class RuleManager {
   RulesState state_ = RulesState::kNone;
   std::uint64_t dataplane_ = 0;  // instance
   std::uint64_t offered_ns_ = 0;
-  std::uint64_t compile_ns_ = 0;                // how long the dataplane took last time
-  std::uint64_t pause_ns_ = 0;                  // until refused rules are offered again
+  std::uint64_t compile_ns_ = 0;  // how long the dataplane took last time
+  std::uint64_t pause_ns_ = 0;    // until refused rules are offered again
+  // As reported for the last offer. Empty with an older dataplane, which compiles all or nothing.
+  std::map<std::uint16_t, link::TenantRuleState> tenant_states_;
   std::map<std::string, RuleCounter> matches_;  // by name of the rule
   std::map<std::uint16_t, RuleCounter> scans_;
   std::map<std::uint16_t, RuleCounter> unread_;

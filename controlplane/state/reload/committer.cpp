@@ -9,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "config/load/running_rules.hpp"
 #include "config/process/log.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
@@ -27,9 +28,11 @@ bool needs_restart(const Committer::Differences& differences) {
   });
 }
 
-Result<CheckedConfig> check_with_files(const std::string& text, const std::string& file) {
+Result<CheckedConfig> check_with_files(const std::string& text, const std::string& file,
+                                       const Committer::Router& router) {
+  const auto running = router.loaded ? router.loaded() : nullptr;
   const std::uint64_t read_ns = monotonic_ns();
-  auto checked = config::check_text(text, file, config::Files::kRead);
+  auto checked = config::check_changed_text(text, file, running ? running->rules : "");
   auto warnings = std::exchange(checked.warnings, {});
   auto config = config::as_result(std::move(checked));
   if (!config) return std::unexpected(config.error());
@@ -151,7 +154,7 @@ Result<Committer::Done> Committer::put(config::History& history, const Wish& wis
   if (running != nullptr) {
     if (auto ok = running->check_restorable(); !ok) return fail(ok.error(), "nothing was changed");
   }
-  auto checked = check_with_files(next.revision.text, history.file());
+  auto checked = check_with_files(next.revision.text, history.file(), router_);
   if (!checked) return std::unexpected(checked.error());
   auto notes = router_.check(checked->config);
   if (!notes) return std::unexpected(notes.error());
@@ -251,7 +254,7 @@ void Committer::run_without_file() {
   if (!trial || trial->left_ns > 0) return;
   auto old = history.read(trial->back_to);
   if (!old || (router_.loaded && router_.loaded()->text == old->text)) return;
-  auto checked = check_with_files(old->text, file_);
+  auto checked = check_with_files(old->text, file_, router_);
   if (!checked) return;
   checked->unwritten = std::move(old->text);
   if (!router_.reload(std::move(*checked))) return;

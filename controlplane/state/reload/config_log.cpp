@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "config/change/lost_agents.hpp"
+#include "config/load/running_rules.hpp"
 #include "config/process/log.hpp"
 
 namespace sluice::controlplane {
@@ -20,8 +21,8 @@ void log_warnings(const std::vector<config::Diagnostic>& warnings) {
   }
 }
 
-Result<config::Config> load_again(const std::string& file) {
-  auto checked = config::check(file);
+Result<config::Config> load_again(const std::string& file, const std::string& running_rules) {
+  auto checked = config::check_change(file, running_rules);
   log_warnings(checked.warnings);
   auto next = config::as_result(std::move(checked));
   if (!next) spdlog::error("event=reload_refused error={}", quoted_value(next.error().message()));

@@ -12,8 +12,8 @@ namespace sluice::controlplane {
 
 void log_warnings(const std::vector<config::Diagnostic>& warnings);
 
-// Loads the file for a reload, and logs its warnings and errors.
-Result<config::Config> load_again(const std::string& file);
+// Loads the file for a reload, and logs its warnings and errors. See config::check_change().
+Result<config::Config> load_again(const std::string& file, const std::string& running_rules);
 
 // Logs what a reload has changed. `agents_before` is the number of agents in the previous
 // configuration. If most of them are missing, an export has probably failed, and a warning says so.

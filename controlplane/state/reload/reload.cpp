@@ -93,7 +93,7 @@ Result<config::Config> Reload::load(std::optional<CheckedConfig> checked) {
     next = std::move(checked->config);
   } else {
     checked.reset();  // its agents may take gigabytes
-    next = load_again(parts_.now.file);
+    next = load_again(parts_.now.file, before_->rules);
   }
   if (!next) return next;
   auto join = parts_.prepare_join(*next);

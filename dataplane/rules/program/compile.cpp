@@ -57,6 +57,16 @@ Fault too_dear(const TenantInput& input, std::uint32_t cycles, std::uint32_t lim
           true};
 }
 
+// A rule reports only its first match, and the dataplane compares the end of that match with the
+// rule's `bytes`. That suffices if the first match is also the one that ends first. A final \b or $
+// can delay a report by one byte, but `at_end` then reports a match at the boundary in time.
+// A pattern without a literal also gets the offset, because it stops the rule's automaton early.
+bool needs_max_offset(const TenantInput& input, const link::RuleLine& rule,
+                      const std::optional<Regex>& at_end) {
+  return input.has_max_offsets || !has_literal(rule) ||
+         !reports_in_order(at_end ? *at_end : expression_of(rule));
+}
+
 }  // namespace
 
 std::vector<TenantInput> split_by_tenant(const link::RuleText& set) {
@@ -92,9 +102,11 @@ std::expected<Database, Fault> compile_database(const TenantInput& input, bool j
       limit.min_offset = limit.max_offset = rule.bytes;
     };
     const bool is_shorter = rule.bytes < input.head_bytes;
-    add(expression_of(rule), is_shorter ? HS_EXT_FLAG_MAX_OFFSET : 0);
-    if (auto at_end = is_shorter && input.has_ends ? expression_at_end(rule) : std::nullopt)
-      add(std::move(*at_end), HS_EXT_FLAG_MIN_OFFSET | HS_EXT_FLAG_MAX_OFFSET);
+    auto at_end = is_shorter && input.has_ends ? expression_at_end(rule) : std::nullopt;
+    const bool is_limited = is_shorter && !joined && needs_max_offset(input, rule, at_end);
+    const unsigned long long max_offset = is_limited ? HS_EXT_FLAG_MAX_OFFSET : 0;
+    add(expression_of(rule), max_offset);
+    if (at_end) add(std::move(*at_end), HS_EXT_FLAG_MIN_OFFSET | max_offset);
   }
   const auto count = static_cast<unsigned>(texts.size());
   std::vector<const char*> expressions;

@@ -32,6 +32,9 @@ struct TenantInput {
   std::vector<const link::RuleLine*> rules;  // the same rules
   std::uint32_t head_bytes = 0;
   bool has_ends = true;  // with the second expressions of expression_at_end()
+  // The database enforces every rule's `bytes` by itself, because the dataplane does not know
+  // CompiledRule::max_end. This makes compiling ten times slower, and the database as much larger.
+  bool has_max_offsets = false;
 };
 std::vector<TenantInput> split_by_tenant(const link::RuleText& set);
 

@@ -23,14 +23,14 @@ dataplane::CompiledIds add_ids(const std::optional<std::vector<Id>>& ids, std::v
 }
 
 dataplane::CompiledRule rule_of(const link::RuleLine& rule, std::size_t position,
-                                std::vector<Id>& ids) {
+                                std::uint32_t head_bytes, std::vector<Id>& ids) {
   return {.position = static_cast<std::uint32_t>(position),
           .action = rule.action,
           .traffic_class = static_cast<std::uint8_t>(rule.traffic_class),
           .test = !rule.pattern.empty() ? dataplane::RuleTest::kPattern
                   : rule.unreadable     ? dataplane::RuleTest::kUnread
                                         : dataplane::RuleTest::kNone,
-          .reserved = 0,
+          .max_end = static_cast<std::uint8_t>(rule.bytes < head_bytes ? rule.bytes : 0),
           .rate = rule.rate,
           .burst = rule.burst,
           .every = rule.every,
@@ -46,7 +46,7 @@ std::string pack(const std::vector<TenantInput>& inputs, const std::vector<Tenan
   std::vector<Id> ids;
   for (const TenantInput& input : inputs)
     for (std::size_t i = 0; i < input.rules.size(); ++i)
-      rules.push_back(rule_of(*input.rules[i], input.positions[i], ids));
+      rules.push_back(rule_of(*input.rules[i], input.positions[i], input.head_bytes, ids));
 
   const dataplane::CompiledHeader header{.magic = dataplane::kCompiledMagic,
                                          .tenants = static_cast<std::uint32_t>(inputs.size()),

@@ -6,6 +6,7 @@
 #include <charconv>
 #include <cstdlib>
 #include <memory>
+#include <utility>
 #include <vector>
 
 namespace sluice::rules {
@@ -275,6 +276,26 @@ std::optional<Regex> expression_at_end(const link::RuleLine& rule) {
   ::hs_free_compile_error(error);
   if (result != HS_SUCCESS) return std::nullopt;
   return expression;
+}
+
+bool reports_in_order(const Regex& expression) {
+  const auto info = info_of(expression);
+  return info && info->unordered_matches == 0;
+}
+
+bool has_literal(const link::RuleLine& rule) {
+  if (rule.literal) return true;
+  std::size_t run = 0;
+  bool is_found = false;  // in this alternative
+  for (const auto& [text, at, depth] : tokens_of(rule.pattern)) {
+    if (text == "|" && depth == 0 && !std::exchange(is_found, false)) return false;
+    const bool is_escaped = text.size() > 1 && text[0] == '\\' &&
+                            (text[1] == 'x' || text[1] == 'Q' || !is_word_byte(text[1]));
+    const bool is_plain = text.size() == 1 && !std::string_view("^$.|?*+()").contains(text);
+    run = is_escaped || is_plain ? run + (text.starts_with("\\Q") ? text.size() - 2 : 1) : 0;
+    is_found = is_found || run >= link::kMinMatchBytes;
+  }
+  return is_found;
 }
 
 Status check_pattern(const link::RuleLine& rule) {

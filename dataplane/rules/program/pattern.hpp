@@ -28,6 +28,13 @@ std::optional<link::RuleLine> as_bytes(const link::RuleLine& rule);
 // nullopt if the pattern needs no such second expression.
 std::optional<Regex> expression_at_end(const link::RuleLine& rule);
 
+// Whether Hyperscan reports the matches of the expression in the order of their ends.
+bool reports_in_order(const Regex& expression);
+
+// Estimates whether every match contains three fixed bytes. Hyperscan searches for the literals of
+// all patterns at once, and runs the rest of a pattern only where it finds one.
+bool has_literal(const link::RuleLine& rule);
+
 // Refuses patterns that cannot be used: expressions that Hyperscan does not support, matches of
 // less than three bytes, and constructs that would find less in joined payloads than in single ones
 // (dataplane/rules/scan.hpp). Errors name the place in the pattern.

@@ -4,6 +4,7 @@
 // fault is a line on standard error, "<position of the rule> <text>", and then the exit status
 // is 1.
 //
+//   --max-end  the dataplane checks CompiledRule::max_end, which those up to 0.6.0 do not
 //   --check  compiles each rule alone, too, so that every fault is found and names its rule; writes
 //            a line per tenant: tenant, rules, cycles per message, bytes, milliseconds
 //   --scan   also reads messages from descriptor 3 (messages.hpp); writes for each the position of
@@ -31,12 +32,14 @@
 #include "dataplane/rules/program/output.hpp"
 #include "dataplane/rules/program/pattern.hpp"
 #include "dataplane/rules/program/restrict.hpp"
+#include "sluice/link/tenant_rules.hpp"
 
 namespace sluice::rules {
 namespace {
 
 constexpr long kSecondsPerTenant = 10;
-constexpr std::size_t kMaxInputBytes = std::size_t{64} << 20;
+// Rules that have passed the check must not fail in the dataplane because the machine is busier.
+constexpr long kSecondsInDataplane = 3 * kSecondsPerTenant;
 
 // The rule being compiled, for the signal handlers below, which may not allocate.
 std::size_t current_rule = 0;
@@ -72,10 +75,10 @@ bool may_be_bytes(const link::RuleLine* rule) {
   return as_bytes(*rule).has_value();
 }
 
-void begin(std::size_t rule, bool has_text = false) {
+void begin(std::size_t rule, bool has_text = false, long seconds = kSecondsPerTenant) {
   current_rule = rule;
   status_at_limit = has_text ? 3 : 1;
-  const itimerval limit{.it_interval = {}, .it_value = {.tv_sec = kSecondsPerTenant, .tv_usec = 0}};
+  const itimerval limit{.it_interval = {}, .it_value = {.tv_sec = seconds, .tv_usec = 0}};
   ::setitimer(ITIMER_VIRTUAL, &limit, nullptr);
 }
 
@@ -85,7 +88,7 @@ std::string read_all(int file) {
   for (;;) {
     const auto got = ::read(file, piece.data(), piece.size());
     if (got <= 0) return text;
-    if (text.size() > kMaxInputBytes) {
+    if (text.size() > link::kMaxRuleTextBytes) {
       report(0, "sluice-rules takes at most 64 MiB of rules or messages at a time");
       ::_exit(1);
     }
@@ -156,7 +159,18 @@ std::string line_of(const TenantInput& input, const TenantOutput& output,
          "\n";
 }
 
-int run(Mode mode, const std::vector<std::size_t>& slow) {
+bool check_ids(const TenantInput& input) {
+  std::size_t ids = 0;
+  for (const link::RuleLine* rule : input.rules)
+    ids += (rule->from ? rule->from->size() : 0) + (rule->to ? rule->to->size() : 0);
+  if (ids <= link::kMaxRuleIds) return true;
+  report(input.positions.front(), "this and the other rules of tenant " +
+                                      std::to_string(input.tenant) + " list more than " +
+                                      std::to_string(link::kMaxRuleIds) + " agents; use wildcards");
+  return false;
+}
+
+int run(Mode mode, bool has_max_end, const std::vector<std::size_t>& slow) {
   auto set = link::read_rules(read_all(STDIN_FILENO));
   if (!set) {
     report(0, set.error().message());
@@ -164,11 +178,16 @@ int run(Mode mode, const std::vector<std::size_t>& slow) {
   }
   std::vector<Fault> doubts = choose_readings(*set, slow);
   if (!check_alone(*set, mode == Mode::kCheck)) return 1;
-  const std::vector<TenantInput> inputs = split_by_tenant(*set);
+  std::vector<TenantInput> inputs = split_by_tenant(*set);
+  if (!std::ranges::all_of(inputs, check_ids)) return 1;
   std::vector<TenantOutput> outputs;
   std::string costs;
-  for (const TenantInput& input : inputs) {
-    begin(input.positions.front(), std::ranges::any_of(input.rules, may_be_bytes));
+  for (TenantInput& input : inputs) {
+    input.has_max_offsets = mode == Mode::kCompile && !has_max_end;
+    // Text patterns keep the time limit of the check, at which they are read as bytes instead.
+    const bool has_text = std::ranges::any_of(input.rules, may_be_bytes);
+    begin(input.positions.front(), has_text,
+          mode == Mode::kCompile && !has_text ? kSecondsInDataplane : kSecondsPerTenant);
     const auto start = std::chrono::steady_clock::now();
     auto output = compile_leniently(input, set->cycles, doubts);
     if (!output) {
@@ -192,10 +211,13 @@ int run(Mode mode, const std::vector<std::size_t>& slow) {
 
 int run_program(int argc, char** argv) {
   Mode mode = Mode::kCompile;
+  bool has_max_end = false;
   std::vector<std::size_t> slow;
   for (const std::string_view word : std::span(argv, static_cast<std::size_t>(argc)).subspan(1)) {
     if (word == "--check" || word == "--scan") {
       mode = word == "--check" ? Mode::kCheck : Mode::kScan;
+    } else if (word == "--max-end") {
+      has_max_end = true;
     } else if (std::from_chars(word.data(), word.data() + word.size(), slow.emplace_back()).ec !=
                std::errc()) {
       write_all(
@@ -211,7 +233,7 @@ int run_program(int argc, char** argv) {
     report(0, "sluice-rules cannot restrict itself: " + ok.error().message());
     return 1;
   }
-  return run(mode, slow);
+  return run(mode, has_max_end, slow);
 }
 
 }  // namespace

@@ -39,9 +39,10 @@ function cards(all, nameOf, search) {
     h('p.hint', `These ${SHOWN} of ${number(matching.length)} tenants are nearest to a limit.`)];
 }
 
-function ruleTable({rules, state: word}, nameOf) {
+function ruleTable({rules, pending = [], state: word}, nameOf) {
   if (rules.length === 0) return empty('There are no content rules');
   return [word !== 'in use' && h('p.hint', state('warn', `The rules are ${word}`)),
+    ...pending.map(({text}) => h('p.hint', text)),
     table(['Rule', 'Tenant?', 'Pattern', 'Action?', '>Matched'], rules.map((rule) => [
       h('b', rule.name), nameOf(rule.tenant), rule.pattern ? h('code', rule.pattern) : '–', rule.action,
       number(rule.matched),

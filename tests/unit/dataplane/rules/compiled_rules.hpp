@@ -14,10 +14,12 @@
 
 namespace sluice::dataplane {
 
-inline std::string compile(const link::RuleText& text, bool keep_joined = true) {
-  const auto inputs = rules::split_by_tenant(text);
+inline std::string compile(const link::RuleText& text, bool keep_joined = true,
+                           bool has_max_offsets = false) {
+  auto inputs = rules::split_by_tenant(text);
   std::vector<rules::TenantOutput> outputs;
-  for (const auto& input : inputs) {
+  for (auto& input : inputs) {
+    input.has_max_offsets = has_max_offsets;
     auto output = rules::compile_tenant(input, UINT32_MAX);
     if (!output) ADD_FAILURE() << output.error().what;
     outputs.push_back(output ? std::move(*output) : rules::TenantOutput{});

@@ -157,6 +157,40 @@ TEST(Scan, ALongerRuleChangesNothingForAShorterOne) {
   }
 }
 
+// The reference lets Hyperscan enforce each rule's `bytes`, as an older dataplane does.
+TEST(Scan, ComparingTheEndOfAMatchEqualsHyperscansLimit) {
+  std::size_t matches = 0;
+  for (const char* pattern :
+       {"foo",          "(?i)FOO\\s*[-x]", "foo.*bar",    "(?s)foo.*1|bar", "bar\\s*$",
+        "(?m)bar\\s*$", "foo\\b",          "foo\\b|foo.", "bar$|bar..",     "foo\\B",
+        "foo\\B|foo.",  "23-\\b",          "23-\\b|23-.", "\\bbar\\d*",     "foo(?:\\b|ab)",
+        "foo(?:$|\\s)", "^foo.*",          "bar\\w+\\b",  "(?:foo|bar)+x?", "\\w\\d\\w"}) {
+    for (const std::uint32_t bytes : {6, 8, 9}) {
+      const link::RuleText text{.rules = {rule(pattern, bytes), rule("ab-x", 64)}};
+      const auto set = load_rules(compile(text));
+      const auto reference = load_rules(compile(text, false, true));
+      RandomTexts random(bytes);
+      for (unsigned round = 0; round < 150; ++round) {
+        const auto texts = random.burst();
+        const auto expected = scan(**reference, texts);
+        ASSERT_EQ(scan(**set, texts), expected) << pattern << " in " << bytes << " bytes";
+        matches += static_cast<std::size_t>(std::ranges::count(expected, 0U));
+      }
+    }
+  }
+  EXPECT_GT(matches, 10'000U);
+}
+
+TEST(RuleSet, OneWideRuleDoesNotEnlargeTheOthers) {
+  const auto memory_with = [](std::uint32_t bytes) {
+    std::vector<link::RuleLine> rules{rule("needle", 256)};
+    for (unsigned i = 0; i < 40; ++i)
+      rules.push_back(rule("(?i)key" + std::to_string(i * 7919) + "\\s*[=:]", bytes));
+    return compile({.rules = std::move(rules)}, false).size();
+  };
+  EXPECT_LE(memory_with(64), memory_with(256));
+}
+
 TEST(RuleSet, RefusesDatabasesOfOtherProcessors) {
   std::string compiled = compile({.cycles = 1000, .rules = {rule("abc")}});
   CompiledHeader header{};

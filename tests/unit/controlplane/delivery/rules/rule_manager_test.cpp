@@ -5,6 +5,8 @@
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <bit>
+
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/link/rule_text.hpp"
@@ -204,13 +206,47 @@ TEST_F(RuleManagerTest, RefusedRulesAreOfferedAgain) {
     manager.tick(monotonic_ns() + seconds * kNsPerSecond);
     return link.offered.size() == 2;
   };
-  EXPECT_FALSE(offered_after(100)) << "the second pause takes two minutes";
-  manager.tick(monotonic_ns() + 130 * kNsPerSecond);
+  EXPECT_FALSE(offered_after(1)) << "the second pause takes two seconds";
+  manager.tick(monotonic_ns() + 2 * kNsPerSecond);
   EXPECT_EQ(link.offered.size(), 2u);
-  EXPECT_TRUE(offered_after(250));
+  EXPECT_TRUE(offered_after(4));
   answer(link::EventKind::kObjectLoaded);
   EXPECT_EQ(manager.state(), RulesState::kInUse);
   EXPECT_EQ(commands(), "commit ");
+}
+
+TEST_F(RuleManagerTest, EachTenantHasItsOwnState) {
+  using enum link::RulesEffect;
+  config::ContentRule other = drop("b");
+  other.tenant = 2;
+  connect();
+  manager.set(with({drop("a"), other}));
+  const auto report = [&](link::TenantRuleState state) {
+    std::memcpy(&state.set, link.offered.back().data(), sizeof state.set);
+    link::Event event{};
+    event.kind = link::EventKind::kRuleCounts;
+    event.body.rule_counts = std::bit_cast<link::RuleCounts>(state);
+    manager.on_event(event);
+  };
+  report({.tenant = 1, .effect = kApplied});
+  EXPECT_EQ(commands(), "commit ") << "tenant 1 does not wait for tenant 2";
+  report({.tenant = 2, .effect = kRejected, .failure = link::RulesFailure::kRule, .rule = 1});
+  EXPECT_EQ(manager.state(), RulesState::kRefused);
+  ASSERT_EQ(manager.pending_tenants().size(), 1u);
+  EXPECT_EQ(describe(manager.pending_tenants()[0]),
+            "tenant 2: the dataplane could not compile the rule b; all its messages are rejected");
+  manager.tick(monotonic_ns() + 100 * kNsPerSecond);
+  EXPECT_EQ(link.offered.size(), 1u) << "this dataplane retries by itself";
+  answer(link::EventKind::kObjectLoaded);
+  EXPECT_TRUE(manager.pending_tenants().empty());
+}
+
+TEST_F(RuleManagerTest, AnOlderDataplaneFailsForAllTenants) {
+  connect();
+  manager.set(with({drop("a")}));
+  answer(link::EventKind::kObjectRefused);
+  ASSERT_EQ(manager.pending_tenants().size(), 1u);
+  EXPECT_EQ(manager.pending_tenants()[0].effect, link::RulesEffect::kUnknown);
 }
 
 // As after `sluice config rollback`.
@@ -326,6 +362,27 @@ TEST_F(RuleManagerTest, AMatchPrecedesTheRouteAndOutlastsItsLastHolder) {
   EXPECT_EQ(commands(), "");
   table.tick(2 * NameMatchTable::kLingerNs);
   EXPECT_EQ(commands(), "unmatch ");
+}
+
+TEST(NameMatchTable, RejectedMatchesAreSentAgainWhenTheyFit) {
+  Connection connection;
+  connection.open(link::kNameMatches);
+  NameMatchTable table(connection, 2);
+  const auto sent = [&] {
+    Stage stage;
+    while (table.stage_next(stage)) {
+    }
+    return stage.waiting();
+  };
+  for (const char* name : {"a", "b", "c"})
+    table.hold(Id{}, id_of_name(name));
+  EXPECT_EQ(sent(), 3u);
+  table.release(Id{}, id_of_name("a"));
+  table.tick(1);
+  EXPECT_EQ(sent(), 0u) << "the table is still full";
+  table.tick(NameMatchTable::kLingerNs);
+  table.tick(NameMatchTable::kLingerNs + 1);
+  EXPECT_EQ(sent(), 3u) << "one removal and two matches";
 }
 
 TEST(AgentPatterns, ALongSearchGoesOnInSteps) {

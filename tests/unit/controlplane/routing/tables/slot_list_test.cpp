@@ -37,6 +37,28 @@ TEST(SlotList, AgreesWithAModel) {
   }
 }
 
+TEST(SlotList, AGroupThatHasShrunkGivesItsMemoryBack) {
+  struct Writer final : CommandWriter {
+    std::uint32_t write(const link::Command* commands, std::uint32_t n) override {
+      if (n != 0 && commands[0].header.kind == link::CommandKind::kGroupDefine)
+        room = commands[0].body.group_define.room;
+      return n;
+    }
+    std::uint32_t room = 0;
+  } dataplane;
+  SlotList list;
+  const auto room_for = [&](std::size_t slots) {
+    list.assign(std::vector<std::uint32_t>(slots));
+    Stage stage;
+    list.stage(stage, {});
+    stage.write(dataplane, UINT32_MAX);
+    return dataplane.room;
+  };
+  EXPECT_EQ(room_for(1025), 2048U);
+  EXPECT_EQ(room_for(1024), 2048U) << "not at every crossing of a boundary";
+  EXPECT_EQ(room_for(10), 16U);
+}
+
 // As when a switch fails to which all agents of a capability are connected.
 TEST(SlotList, AMillionMembersLeaveInSeconds) {
   const std::uint32_t members = test::kSanitized ? 100'000 : 1'000'000;
