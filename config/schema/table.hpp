@@ -140,7 +140,7 @@ inline constexpr std::tuple kDataplaneKeys{
         {.help = "Maximum memory for the member lists of all groups. It is not part of memory-mb, "
                  "and is allocated only when needed.",
          .min = 1,
-         .max = kMaxGroupSlots / kGroupSlotsPerMebibyte,
+         .max = 65'536,
          .unit = "MiB"}},
     Key{"burst",
         &Dataplane::burst,

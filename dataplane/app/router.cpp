@@ -344,7 +344,7 @@ Status Router::make_tables() {
                                 .adjacencies = dataplane.adjacencies,
                                 .groups = dataplane.groups,
                                 .members = dataplane.members,
-                                .group_slots = dataplane.group_memory_mb * kGroupSlotsPerMebibyte,
+                                .group_slots = group_slot_capacity(dataplane.group_memory_mb),
                                 .numa_node = node});
   if (!tables) return std::unexpected(tables.error());
   tables_ = std::move(*tables);

@@ -120,7 +120,7 @@ void configure_shares(const config::Config& config, Shares& shares) {
   for (const auto& tenant : config.tenants)
     tenants.push_back(tenant.id);
   shares.groups.configure(group_capacity(sizes.groups), percent, tenants);
-  shares.slots.configure(sizes.group_memory_mb * kGroupSlotsPerMebibyte, percent, tenants);
+  shares.slots.configure(group_slot_capacity(sizes.group_memory_mb), percent, tenants);
   shares.routes.configure(config.store.base ? room_for_new_routes(sizes.routes) : sizes.routes,
                           percent, tenants);
   shares.members.configure(sizes.members, percent, tenants);

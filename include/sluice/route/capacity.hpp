@@ -31,9 +31,13 @@ constexpr std::uint32_t group_capacity(std::uint64_t capabilities) noexcept {
 }
 
 inline constexpr std::uint64_t kGroupSlotBytes = sizeof(std::uint32_t);
-inline constexpr std::uint64_t kGroupSlotsPerMebibyte = (1U << 20) / kGroupSlotBytes;
 inline constexpr std::uint64_t kMaxGroupSlots = std::uint64_t{1} << 32;  // of all groups together
 inline constexpr std::uint32_t kSmallestSlotBlock = 16;                  // one cache line
+
+// Returns the number of slots of all groups for dataplane.group-memory-mb.
+constexpr std::uint64_t group_slot_capacity(std::uint64_t mebibytes) noexcept {
+  return std::min((mebibytes << 20) / kGroupSlotBytes, kMaxGroupSlots);
+}
 
 // Returns the number of slots that the dataplane reserves for a group that needs `slots`.
 constexpr std::uint32_t slot_block_size(std::size_t slots) noexcept {
