@@ -155,6 +155,7 @@ void Applier::detach() {
 
 Applier::Progress Applier::run(std::uint32_t budget) {
   State& s = *state_;
+  if (!s.ended && s.rules.has_lost_first_offer()) return Progress::kRulesLost;
   bool ok = true;
   bool more = false;
   if (s.commands) {

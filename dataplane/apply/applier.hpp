@@ -62,10 +62,10 @@ class Applier {
   // Call with true while the dataplane that this one replaces still forwards the messages.
   void stand_by(bool on) noexcept;
 
-  enum class Progress : std::uint8_t { kIdle, kMore, kCorrupt };
+  enum class Progress : std::uint8_t { kIdle, kMore, kCorrupt, kRulesLost };
   // Applies at most `budget` commands, and does a bounded amount of sweeping and reclaiming.
-  // Returns kCorrupt if the control plane wrote an invalid ring index; the caller must then end the
-  // connection.
+  // Returns kCorrupt if the control plane wrote an invalid ring index, and kRulesLost if the first
+  // content rules after a start were unreadable; the caller must then end the connection.
   Progress run(std::uint32_t budget);
   bool has_commands();
 

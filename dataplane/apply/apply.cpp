@@ -164,6 +164,10 @@ bool Apply::turn() {
   s.poll_server();
   const std::uint64_t now_ns = monotonic_ns();
   const auto applied = s.applier.run(s.has_first_offers ? kCommandsPerTurn : 0);
+  if (applied == Applier::Progress::kRulesLost) {
+    s.disconnect("the content rules could not be read", spdlog::level::err);
+    return true;
+  }
   const auto bridged = s.bridge.run(now_ns);
   // Held messages for a capability may go to an agent behind the other router.
   if (!s.stands_by && s.prober.run(s.applier.links(), now_ns)) s.bridge.adjacencies_changed();

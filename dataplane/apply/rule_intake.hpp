@@ -47,6 +47,9 @@ class RuleIntake {
   void stand_by(bool on) noexcept { stands_by_ = on; }
   // Whether every tenant has the rules that were offered last.
   bool is_complete() const;
+  // Whether this connection has offered unreadable rules to a dataplane that has none yet. Its sync
+  // must not end, because the dataplane does not know which tenants to reject.
+  bool has_lost_first_offer() const noexcept { return is_starting_ && has_offer_; }
 
  private:
   struct Tenant {

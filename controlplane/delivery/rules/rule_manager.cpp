@@ -7,6 +7,7 @@
 #include <bit>
 #include <cerrno>
 #include <cstring>
+#include <tuple>
 
 #include "config/load/rule_lines.hpp"
 #include "sluice/base/clock.hpp"
@@ -106,6 +107,8 @@ void RuleManager::make_text() {
     text_ = UniqueFd();
     set_ = {};
     offered_ns_ = monotonic_ns();
+    // An offer without a file fails, and the link then abandons the sync.
+    if (link_.state() == LinkState::kSyncing) std::ignore = link_.offer(set_, -1);
     return enter(RulesState::kWaiting);  // tick() tries again
   }
   set_ = next;
@@ -259,13 +262,17 @@ void RuleManager::on_state(LinkState state) {
       end_counts();
       in_use_.reset();
     }
-    if (state_ == RulesState::kNone) {
+    has_name_table_ = (link_.features() & link::kNameMatches) != 0;
+    if (!text_ && config::rule_at(config_, 0) == nullptr) {
       settings_.use_rules(std::nullopt);
       in_use_ = link::ObjectId{};
+      return;
     }
-    has_name_table_ = (link_.features() & link::kNameMatches) != 0;
+    // The rules must be offered now, because a starting dataplane forwards when the sync ends.
+    while (!text_ && patterns_.is_searching())
+      patterns_.search_on();
     const link::ObjectId offered = set_;
-    if (text_ && !patterns_.is_searching()) make_text();  // offers the text if it has changed
+    if (!patterns_.is_searching()) make_text();  // offers the text if it has changed
     if (set_ == offered) offer();
   }
 }

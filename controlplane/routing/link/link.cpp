@@ -51,8 +51,7 @@ struct Link::Impl {
   Receive receive;
   mutable LinkInfo info;
   bool running = false;
-  // Number of the connection. Handlers of an earlier connection see that it has changed, and do
-  // nothing.
+  // Number of the connection. Handlers of an earlier one see that it has changed, and do nothing.
   std::uint64_t generation = 0;
   milliseconds retry{kFirstRetry};
   std::uint64_t quick_until_ns = 0;
@@ -148,7 +147,6 @@ struct Link::Impl {
   void begin(Connected connected) {
     const auto now = generation;
     retry_timer.cancel();
-    retry = kFirstRetry;
     logged_error.clear();
     session = std::make_shared<Session>(std::move(connected));
     status = session->take_status();
@@ -174,8 +172,7 @@ struct Link::Impl {
     enter(LinkState::kSyncing);
     if (now != generation) return;  // a callback stopped the link
     watch_socket(now);
-    // The descriptor is duplicated, because stream_descriptor closes the descriptor that is passed
-    // to it.
+    // The descriptor is duplicated, because stream_descriptor closes it.
     const int woken = ::dup(session->woken());
     if (woken < 0) {
       return failed(Error(ErrorCode::kExhausted,
@@ -296,6 +293,7 @@ struct Link::Impl {
       info.last_sync_ns = monotonic_ns() - sync_started_ns;
       spdlog::info("event=link_ready epoch={} commands={} milliseconds={}", info.sync_id,
                    sync_sequence, info.last_sync_ns / kNsPerMs);
+      retry = kFirstRetry;
       enter(LinkState::kReady);
     }
     // The waiters may inject thousands of replies, which need no wake-up each, and must not
@@ -522,7 +520,10 @@ Status Link::offer_object(const link::ObjectId& segment, int file, link::ObjectK
   if (!impl_->session || !impl_->socket)
     return fail(ErrorCode::kUnavailable, "no dataplane is connected", ErrorSource::kDataplane,
                 true);
-  return send_offer(impl_->socket->native_handle(), segment, file, kind);
+  const Status sent = send_offer(impl_->socket->native_handle(), segment, file, kind);
+  if (!sent && kind == link::ObjectKind::kRules && impl_->info.state == LinkState::kSyncing)
+    impl_->failed(sent.error());  // or a starting dataplane would forward without the rules
+  return sent;
 }
 
 Result<std::uint32_t> Link::start_trace(const Id& source, const Id& destination,

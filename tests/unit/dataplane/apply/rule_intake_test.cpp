@@ -125,6 +125,30 @@ TEST_F(RuleIntakeTest, AfterAStartMessagesAreRejectedUntilARetrySucceeds) {
   EXPECT_EQ(treatment(1), "scan");
 }
 
+using FirstRules = applier_test::ApplierTest;
+
+TEST_F(FirstRules, UnreadableOnesEndTheConnectionBeforeTheSync) {
+  const auto offer = [&](std::string_view text) {
+    applier->offer(link::ObjectKind::kRules, {1}, config::memory_file("rules", text));
+  };
+  offer("head\nno tenant\n");
+  const std::array commands{testing::command(link::CommandKind::kBeginSync, 1),
+                            testing::hash_key(1), testing::command(link::CommandKind::kEndSync, 1)};
+  bool ok = true;
+  ASSERT_EQ(producer->push(commands.data(), 3, ok), 3U);
+  EXPECT_EQ(applier->run(4096), Applier::Progress::kRulesLost);
+  EXPECT_FALSE(forwarding().ready);
+
+  disconnect();
+  connect();
+  offer(link::write_rules({.rules = {{.name = "a", .tenant = 1}}}));
+  sync(1, {});
+  EXPECT_TRUE(forwarding().ready);
+  EXPECT_NE(tables->rules.load(), nullptr);
+  offer("head\nno tenant\n");
+  EXPECT_NE(applier->run(4096), Applier::Progress::kRulesLost) << "the previous rules stay";
+}
+
 TEST_F(RuleIntakeTest, AReplacementWaitsWhileTheOldDataplaneAppliesItsRules) {
   intake_.stand_by(true);
   change({{.name = "bad", .tenant = 1}});

@@ -3,6 +3,7 @@
 #include "controlplane/delivery/rules/rule_manager.hpp"
 
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include <bit>
@@ -20,8 +21,12 @@ class FakeLink final : public RuleLink {
   std::uint32_t features() const override { return has; }
   std::uint64_t instance() const override { return dataplane; }
   Status offer(const link::ObjectId& set, int text) override {
+    if (text < 0) {  // as the link does during a sync
+      now = LinkState::kDisconnected;
+      return fail(ErrorCode::kExhausted, "no file");
+    }
     offered.push_back(set);
-    std::string buffer(10'000, '\0');
+    std::string buffer(100'000, '\0');
     buffer.resize(static_cast<std::size_t>(::pread(text, buffer.data(), buffer.size(), 0)));
     texts.push_back(*link::read_rules(buffer));
     return {};
@@ -132,6 +137,34 @@ TEST_F(RuleManagerTest, RulesAreCommittedWhenLoaded) {
   manager.set(with({}));
   EXPECT_EQ(manager.state(), RulesState::kNone);
   EXPECT_EQ(commands(), "drop ");
+}
+
+TEST_F(RuleManagerTest, ASyncFailsIfTheRulesCannotBeWritten) {
+  rlimit usual{};
+  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &usual), 0);
+  const rlimit no_files{0, usual.rlim_max};
+  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &no_files), 0);
+  manager.set(with({drop("a")}));
+  connect();
+  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &usual), 0);
+  EXPECT_EQ(link.now, LinkState::kDisconnected);
+  disconnect();
+  connect();
+  EXPECT_EQ(link.offered.size(), 1u);
+}
+
+TEST_F(RuleManagerTest, ASyncDoesNotOvertakeTheSearchForAgents) {
+  manager.set(with({}));  // the search at the start is never divided into steps
+  config::ContentRule rule = drop("a");
+  for (unsigned number = 0; number < 520; ++number) {
+    add(std::to_string(number) + "/b/c/d");
+    rule.from.push_back(std::to_string(number) + "/*/*/*");
+  }
+  manager.set(with({rule}));
+  ASSERT_TRUE(manager.patterns().is_searching());
+  connect();
+  EXPECT_EQ(link.offered.size(), 1u);
+  EXPECT_EQ(commands(), "");
 }
 
 TEST_F(RuleManagerTest, EachDataplaneGetsThem) {

@@ -123,6 +123,26 @@ TEST_F(LinkTest, AnswersToReportsLeaveHalfOfTheRingToOtherReplies) {
   link_.stop();
 }
 
+TEST_F(LinkTest, ASyncIsAbandonedAndRepeatedIfItsRulesCannotBeSent) {
+  struct Rules final : LinkObserver {
+    explicit Rules(Link& its_link) : link(its_link) {}
+    void on_state(LinkState state) override {
+      if (state != LinkState::kSyncing) return;
+      EXPECT_FALSE(link.offer_object({}, -1, link::ObjectKind::kRules));
+    }
+    Link& link;
+  } rules(link_);
+  link_.observe(rules);
+  link_.start();
+  dataplane_.accept();
+  run_until([this] { return link_.info().connections == 1; });
+  EXPECT_EQ(link_.info().state, LinkState::kDisconnected);
+  EXPECT_EQ(link_.info().commands_sent, 0u);
+  EXPECT_NE(link_.info().last_error, "");
+  run_until([this] { return link_.info().state == LinkState::kConnecting; });
+  link_.stop();
+}
+
 TEST_F(LinkTest, ACallbackForAnEventMayStopTheLink) {
   int events = 0;
   LinkListener listener(link_);
