@@ -18,7 +18,8 @@ Status RulePublisher::publish(Versions versions, unsigned workers) {
                             : RuleSet::Part{.tenant = tenant});
   }
   if (!parts.empty()) {
-    auto set = RuleSet::join(parts, workers, &names_);
+    const RuleSet* previous = current_.active ? &current_.active->set() : nullptr;
+    auto set = RuleSet::join(parts, workers, &names_, previous);
     if (!set) return std::unexpected(set.error());
     next.collected.resize((*set)->rules().size() + 2 * parts.size());
     next.active = std::make_unique<const ActiveRules>(std::move(*set));

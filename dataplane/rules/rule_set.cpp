@@ -15,6 +15,10 @@ std::unexpected<Error> damaged(const char* what) {
   return fail(ErrorCode::kCorrupt, std::string("the compiled rules are damaged: ") + what);
 }
 
+std::unexpected<Error> no_memory() {
+  return fail(ErrorCode::kExhausted, "not enough memory to scan with the rules");
+}
+
 // Reads plain values one after the other, and never beyond the end.
 class Reader {
  public:
@@ -70,7 +74,8 @@ Result<std::unique_ptr<const RuleSet>> RuleSet::create(std::span<const std::uint
 }
 
 Result<std::unique_ptr<const RuleSet>> RuleSet::join(std::span<const Part> parts, unsigned workers,
-                                                     const NameMatches* names) {
+                                                     const NameMatches* names,
+                                                     const RuleSet* previous) {
   std::unique_ptr<RuleSet> set(new RuleSet);
   set->names_ = names;
   for (const auto& [id, compiled, positions] : parts) {
@@ -93,7 +98,7 @@ Result<std::unique_ptr<const RuleSet>> RuleSet::join(std::span<const Part> parts
     set->memory_bytes_ += compiled->memory_bytes_;
     set->parts_.push_back(compiled);
   }
-  if (auto ok = set->make_workers(workers); !ok) return std::unexpected(ok.error());
+  if (auto ok = set->make_workers(workers, previous); !ok) return std::unexpected(ok.error());
   return set;
 }
 
@@ -183,14 +188,19 @@ Status RuleSet::read_databases(std::span<const std::uint8_t> compiled, const Com
   return read(from.joined, to.joined);
 }
 
-// Creates the parts of the workers. The first scratch is made large enough for all databases; the
-// others are copies of it.
-Status RuleSet::make_workers(unsigned count) {
-  const auto no_memory = [] {
-    return fail(ErrorCode::kExhausted, "not enough memory to scan with the rules");
-  };
+// Makes a scratch that is large enough for all databases.
+Status RuleSet::make_scratch(const RuleSet* previous) {
+  if (previous != nullptr && !previous->scratch_) previous = nullptr;
   hs_scratch_t* scratch = nullptr;
+  if (previous != nullptr && ::hs_clone_scratch(previous->scratch_.get(), &scratch) != HS_SUCCESS) {
+    return no_memory();
+  }
   for (const TenantRules& tenant : tenants_) {
+    if (previous != nullptr && previous->has_rules(Big16(tenant.tenant).raw()) != 0 &&
+        previous->tenants_[previous->find(tenant.tenant)].database.single ==
+            tenant.database.single) {
+      continue;
+    }
     for (const auto* database : {tenant.database.single.get(), tenant.database.joined.get()}) {
       if (database == nullptr) continue;
       if (::hs_alloc_scratch(database, &scratch) != HS_SUCCESS) {
@@ -199,20 +209,26 @@ Status RuleSet::make_workers(unsigned count) {
       }
     }
   }
-  const std::unique_ptr<hs_scratch_t, RuleWorker::Free> pattern(scratch);
+  scratch_.reset(scratch);
+  return {};
+}
+
+Status RuleSet::make_workers(unsigned count, const RuleSet* previous) {
+  if (auto ok = make_scratch(previous); !ok) return ok;
   std::size_t bytes = 0;
-  if (scratch != nullptr) ::hs_scratch_size(scratch, &bytes);
+  if (scratch_) ::hs_scratch_size(scratch_.get(), &bytes);
   memory_bytes_ += bytes * count;
   for (unsigned i = 0; i < count; ++i) {
     auto worker = std::make_unique<RuleWorker>();
     hs_scratch_t* own = nullptr;
-    if (pattern && ::hs_clone_scratch(pattern.get(), &own) != HS_SUCCESS) return no_memory();
+    if (scratch_ && ::hs_clone_scratch(scratch_.get(), &own) != HS_SUCCESS) return no_memory();
     worker->scratch.reset(own);
     worker->scans.resize(tenants_.size());
     worker->unread.resize(tenants_.size());
     worker->matches.resize(rules_.size());
     workers_.push_back(std::move(worker));
   }
+  if (count == 0) scratch_.reset();  // a tenant's own set only had to be checked
   return {};
 }
 

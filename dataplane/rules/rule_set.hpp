@@ -78,9 +78,11 @@ class RuleSet {
     std::span<const std::uint32_t> positions;  // replace CompiledRule::position
   };
   // Creates a set that shares the databases of the parts, which must be sorted by tenant. Fails
-  // with kExhausted, or with kCorrupt if a part does not match its positions.
+  // with kExhausted, or with kCorrupt if a part does not match its positions. The databases of
+  // `previous` are not examined again, which would take time in proportion to their size.
   static Result<std::unique_ptr<const RuleSet>> join(std::span<const Part> parts, unsigned workers,
-                                                     const NameMatches* names = nullptr);
+                                                     const NameMatches* names = nullptr,
+                                                     const RuleSet* previous = nullptr);
   // Creates a set without patterns, for the time until the rules are compiled: all messages of
   // these tenants are refused.
   static std::unique_ptr<const RuleSet> refusing(std::span<const std::uint16_t> tenants);
@@ -105,7 +107,8 @@ class RuleSet {
   Status read_rules(std::span<const std::uint8_t> compiled, const CompiledHeader& header);
   Status read_databases(std::span<const std::uint8_t> compiled, const CompiledTenant& from,
                         RuleDatabase& to);
-  Status make_workers(unsigned count);
+  Status make_scratch(const RuleSet* previous);
+  Status make_workers(unsigned count, const RuleSet* previous = nullptr);
 
   std::vector<std::uint8_t> has_rules_ = std::vector<std::uint8_t>(std::size_t{1} << 16);
   std::vector<TenantRules> tenants_;  // ascending
@@ -113,6 +116,7 @@ class RuleSet {
   std::vector<Id> ids_;
   std::vector<std::shared_ptr<const RuleSet>> parts_;  // own the ids of a joined set
   const NameMatches* names_ = nullptr;
+  std::unique_ptr<hs_scratch_t, RuleWorker::Free> scratch_;  // never scans; the workers have copies
   std::vector<std::unique_ptr<RuleWorker>> workers_;
   std::size_t memory_bytes_ = 0;
 };

@@ -232,5 +232,24 @@ TEST(RuleSet, EveryWorkerHasItsOwnPart) {
   EXPECT_EQ((*set)->has_rules(Big16(std::uint16_t{256}).raw()), 0);
 }
 
+TEST(JoinedRules, TheScratchGrowsForAChangedTenantAndStillFitsTheOthers) {
+  const std::array<std::uint32_t, 1> positions{0};
+  const auto part = [&](std::uint16_t tenant, const char* pattern) {
+    const std::string compiled = compile({.rules = {{.tenant = tenant, .pattern = pattern}}});
+    return RuleSet::Part{tenant, std::move(*load_rules(compiled, 0)), positions};
+  };
+  std::array parts{part(1, "secret"), part(2, "secret")};
+  std::unique_ptr<const RuleSet> set = std::move(*RuleSet::join(parts, 1));
+  for (RuleSet::Part& changed : parts) {
+    changed = part(changed.tenant, changed.tenant == 1 ? "a[b-x]{9}c.*d(e|fg)+h" : "other");
+    set = std::move(*RuleSet::join(parts, 1, nullptr, set.get()));
+    for (const TenantRules& tenant : set->tenants()) {
+      EXPECT_EQ(::hs_scan(tenant.database.single.get(), "text", 4, 0, set->worker(0).scratch.get(),
+                          nullptr, nullptr),
+                HS_SUCCESS);
+    }
+  }
+}
+
 }  // namespace
 }  // namespace sluice::dataplane
