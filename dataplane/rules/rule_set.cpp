@@ -6,7 +6,6 @@
 #include "dataplane/rules/name_matches.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/link/tenant_rules.hpp"
-#include "sluice/route/limits.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -100,14 +99,6 @@ Result<std::unique_ptr<const RuleSet>> RuleSet::join(std::span<const Part> parts
   }
   if (auto ok = set->make_workers(workers, previous); !ok) return std::unexpected(ok.error());
   return set;
-}
-
-std::unique_ptr<const RuleSet> RuleSet::refusing(std::span<const std::uint16_t> tenants) {
-  std::vector<Part> parts;
-  for (const std::uint16_t tenant : tenants)
-    parts.push_back({.tenant = tenant});
-  std::ranges::sort(parts, {}, &Part::tenant);
-  return std::move(*join(parts, kMaxWorkers));
 }
 
 Status RuleSet::read_rules(std::span<const std::uint8_t> compiled, const CompiledHeader& header) {

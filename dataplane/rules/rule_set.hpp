@@ -83,9 +83,6 @@ class RuleSet {
   static Result<std::unique_ptr<const RuleSet>> join(std::span<const Part> parts, unsigned workers,
                                                      const NameMatches* names = nullptr,
                                                      const RuleSet* previous = nullptr);
-  // Creates a set without patterns, for the time until the rules are compiled: all messages of
-  // these tenants are refused.
-  static std::unique_ptr<const RuleSet> refusing(std::span<const std::uint16_t> tenants);
   RuleSet(const RuleSet&) = delete;
   RuleSet& operator=(const RuleSet&) = delete;
 

@@ -164,7 +164,9 @@ void measure_rules_of_others(BenchWorld& world, std::uint64_t agents,
                              const CapabilityOptions& options) {
   const MessageMaker to_agents(agents, MessageMaker::Order::kRandom);
   const std::uint16_t other_tenant = kTenant + 1;
-  const dataplane::ActiveRules rules(dataplane::RuleSet::refusing({&other_tenant, 1}));
+  const dataplane::RuleSet::Part rejected{.tenant = other_tenant};
+  const dataplane::ActiveRules rules(
+      std::move(*dataplane::RuleSet::join({&rejected, 1}, kMaxWorkers)));
   Measurement above("rules_of_others_cycles", "cycles");
   above.param("burst", options.burst).param("huge_pages", options.huge_pages);
   Runner runner(world, to_agents, options.burst);

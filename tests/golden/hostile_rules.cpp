@@ -52,7 +52,9 @@ link::RuleText all_rules() {
 
 HostileRules::HostileRules()
     : ready_(dataplane::load_rules(dataplane::compile(all_rules())).value()),
-      loading_(RuleSet::refusing(std::array{kTenant, kFriendTenant})) {}
+      loading_(std::move(*RuleSet::join(
+          std::array{RuleSet::Part{.tenant = kTenant}, RuleSet::Part{.tenant = kFriendTenant}},
+          kMaxWorkers))) {}
 
 std::uint64_t HostileRules::copies() const {
   std::uint64_t copies = 0;

@@ -301,8 +301,8 @@ TEST_F(Rules, AHeldMessageIsDroppedIfItsDestinationTurnsOutToMatch) {
 }
 
 TEST_F(Rules, TenantWaitsForItsRules) {
-  const std::uint16_t tenant = kTenant;
-  active_ = std::make_unique<ActiveRules>(dataplane::RuleSet::refusing({&tenant, 1}));
+  const dataplane::RuleSet::Part rejected{.tenant = kTenant};
+  active_ = std::make_unique<ActiveRules>(std::move(*dataplane::RuleSet::join({&rejected, 1}, 1)));
   world_.tables().rules.store(active_.get());
   EXPECT_TRUE(send(saying("no harm")).empty());
   EXPECT_NE(world_.counters().find("0.rules_loading=1"), std::string::npos);
