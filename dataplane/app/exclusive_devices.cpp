@@ -139,6 +139,10 @@ bool ExclusiveDevices::are_workers_current() {
   return std::ranges::count_if(parts_.workers, is_late) == 0;  // Every worker must be asked.
 }
 
+void ExclusiveDevices::update_late_workers() {
+  std::ignore = are_workers_current();  // Asking a worker also passes it the newest ports.
+}
+
 bool ExclusiveDevices::await_workers(std::chrono::milliseconds limit) {
   return wait_bounded([this] { return are_workers_current(); }, limit);
 }

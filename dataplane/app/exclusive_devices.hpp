@@ -55,9 +55,10 @@ class ExclusiveDevices {
   // Swaps a started port with the one at `index`, which no worker uses afterwards. Returns false,
   // and swaps nothing, if a worker does not release the port in time.
   bool exchange(std::uint16_t index, std::unique_ptr<OpenPort>& port);
-  // Whether all workers use the present ports. Never waits. Call this regularly, because it also
-  // passes the newest ports to a worker that was late.
+  // Whether all workers use the present ports. Never waits.
   bool are_workers_current();
+  // Passes the newest ports to each worker that was late. Never waits. Call this regularly.
+  void update_late_workers();
 
  private:
   struct Closed {

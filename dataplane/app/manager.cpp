@@ -371,7 +371,7 @@ void Manager::reopen_reset_devices(std::uint64_t now_ns) {
 void Manager::watch_workers(std::uint64_t now_ns) {
   if (!parts_.workers.check(now_ns)) return;
   parts_.service.alive(now_ns);
-  parts_.exclusive.are_workers_current();
+  parts_.exclusive.update_late_workers();
 }
 
 void Manager::periodic(std::uint64_t now_ns) {

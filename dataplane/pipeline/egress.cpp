@@ -85,12 +85,12 @@ void Egress::change(PortChange& change) noexcept {
   for (unsigned port = 0; port < kMaxPorts; ++port) {
     const PortEgress& way = change.ways[port];
     const bool stays = way == ways_[port] && backlog_[port] != nullptr &&
-                       backlog_[port]->outlets().size() == Backlog::outlets_for(way);
+                       backlog_[port]->outlets().size() == TransmitBacklog::outlets_for(way);
     if (!stays) {
       leave_port(port, DropReason::kPortDown);
       std::swap(backlog_[port], change.backlogs[port]);
     }
-    if (way.tx_queue != kNoQueue) (Backlog::is_bond(way) ? bonds_ : direct_) |= 1U << port;
+    if (way.tx_queue != kNoQueue) (TransmitBacklog::is_bond(way) ? bonds_ : direct_) |= 1U << port;
   }
   ways_ = change.ways;
   reachable_ = reachable_ports(ways_);
@@ -169,7 +169,7 @@ void Egress::flush_port(unsigned port, Tally& tally) noexcept {
 
 bool Egress::has_no_room(const Adjacency& way, std::uint16_t udp_ports,
                          const Envelope& envelope) noexcept {
-  Backlog& backlog = *backlog_[way.port];
+  TransmitBacklog& backlog = *backlog_[way.port];
   const unsigned member = is_bond(way.port) ? backlog.member_of[member_bucket(way, udp_ports)] : 0;
   if (!backlog.outlets()[member].queue.refuses(envelope.traffic_class(), envelope.tenant.get()))
     return false;

@@ -19,11 +19,11 @@
 #include <memory>
 #include <utility>
 
-#include "dataplane/pipeline/backlog.hpp"
 #include "dataplane/pipeline/batch.hpp"
 #include "dataplane/pipeline/port_change.hpp"
 #include "dataplane/pipeline/ports.hpp"
 #include "dataplane/pipeline/tally.hpp"
+#include "dataplane/pipeline/transmit_backlog.hpp"
 
 namespace sluice::dataplane {
 
@@ -211,7 +211,7 @@ class Egress {
   std::uint64_t tsc_hz_;
   std::uint64_t wakeups_ = 0;
   std::array<PortEgress, kMaxPorts> ways_{};
-  std::array<std::unique_ptr<Backlog>, kMaxPorts> backlog_;  // only for reachable ports
+  std::array<std::unique_ptr<TransmitBacklog>, kMaxPorts> backlog_;  // only for reachable ports
   std::array<Buffer, kMaxPorts> buffer_;
 };
 

@@ -18,7 +18,7 @@ unsigned Egress::member_for(unsigned port, const rte_mbuf& frame) const noexcept
 // Call this before each use of the members, which may be closed once the worker has been quiescent.
 void Egress::follow_bond(unsigned port) noexcept {
   TransmitPaths& paths = *ways_[port].paths;
-  Backlog& backlog = *backlog_[port];
+  TransmitBacklog& backlog = *backlog_[port];
   const bool has_posts = paths.claim_posts();
   if (const MemberSet members = paths.members(); members != backlog.members) [[unlikely]]
     change_members(port, members);
@@ -27,7 +27,7 @@ void Egress::follow_bond(unsigned port) noexcept {
 }
 
 void Egress::send_controls(unsigned port, bool has_posts) noexcept {
-  Backlog& backlog = *backlog_[port];
+  TransmitBacklog& backlog = *backlog_[port];
   backlog.controls = 0;
   for (unsigned member = 0; member < backlog.outlets().size(); ++member) {
     Outlet& outlet = backlog.outlets()[member];
@@ -46,7 +46,7 @@ void Egress::send_controls(unsigned port, bool has_posts) noexcept {
 // ring of a congested member cannot move, so a member that joins waits until they have left.
 void Egress::change_members(unsigned port, MemberSet members) noexcept {
   constexpr std::uint64_t kUsPerSecond = 1'000'000;
-  Backlog& backlog = *backlog_[port];
+  TransmitBacklog& backlog = *backlog_[port];
   const auto outlets = backlog.outlets();
   const auto count = static_cast<unsigned>(outlets.size());
   const MemberSet before = std::exchange(backlog.members, members);
@@ -76,7 +76,7 @@ void Egress::change_members(unsigned port, MemberSet members) noexcept {
 
 // Returns whether the member may be given messages now.
 bool Egress::is_open(unsigned port, unsigned member) noexcept {
-  Backlog& backlog = *backlog_[port];
+  TransmitBacklog& backlog = *backlog_[port];
   Outlet& outlet = backlog.outlets()[member];
   if (outlet.held_until_tsc != 0 && rte_rdtsc() >= outlet.held_until_tsc) outlet.held_until_tsc = 0;
   return backlog.members.is_active(member) && outlet.control == nullptr &&
@@ -95,7 +95,7 @@ unsigned Egress::give_to_member(unsigned port, unsigned member, rte_mbuf** frame
 unsigned Egress::offer_to_bond(unsigned port, rte_mbuf** frames, std::uint32_t* tags,
                                unsigned n) noexcept {
   follow_bond(port);
-  Backlog& backlog = *backlog_[port];
+  TransmitBacklog& backlog = *backlog_[port];
   const auto offer = [&](unsigned member, rte_mbuf** some, unsigned count) {
     const bool is_clear = backlog.outlets()[member].queue.empty() && is_open(port, member);
     return is_clear ? give_to_member(port, member, some, count) : 0;

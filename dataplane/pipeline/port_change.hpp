@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <memory>
 
-#include "dataplane/pipeline/backlog.hpp"
 #include "dataplane/pipeline/ports.hpp"
+#include "dataplane/pipeline/transmit_backlog.hpp"
 
 namespace sluice::dataplane {
 
@@ -17,13 +17,13 @@ struct PortChange {
     ways = next;
     for (unsigned port = 0; port < kMaxPorts; ++port) {
       // lint: allow allocation: by the manager
-      if (ways[port].exists()) backlogs[port] = std::make_unique<Backlog>(ways[port]);
+      if (ways[port].exists()) backlogs[port] = std::make_unique<TransmitBacklog>(ways[port]);
     }
   }
 
   std::array<PortEgress, kMaxPorts> ways{};
   // Before the change: one for each reachable port. After it: those that the worker does not use.
-  std::array<std::unique_ptr<Backlog>, kMaxPorts> backlogs;
+  std::array<std::unique_ptr<TransmitBacklog>, kMaxPorts> backlogs;
   std::uint32_t fresh = 0;  // bit per port whose counters start at zero
 };
 

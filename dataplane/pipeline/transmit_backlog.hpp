@@ -28,9 +28,9 @@ struct Outlet {
   void forget_stall() noexcept { refused_tsc = stalled_tsc = 0; }
 };
 
-class Backlog {
+class TransmitBacklog {
  public:
-  explicit Backlog(const PortEgress& way)
+  explicit TransmitBacklog(const PortEgress& way)
       : count_(outlets_for(way)),
         // lint: allow allocation: by the manager
         outlets_(std::make_unique<Outlet[]>(count_)) {}
