@@ -1,10 +1,13 @@
 // Content rules: the list in the configuration, and the file that rules-file names.
+#include <fmt/format.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <filesystem>
 #include <fstream>
 
+#include "config/load/rules.hpp"
+#include "sluice/link/tenant_rules.hpp"
 #include "tests/unit/config/support.hpp"
 
 namespace sluice::config::rules_test {
@@ -61,6 +64,31 @@ TEST(Rules, MistakesNameTheirPlace) {
   EXPECT_EQ(only("{name: a, tenant: 1, literal: abc, action: drop}\n"
                  "  - {name: a, tenant: 1, literal: abd, action: drop}"),
             "f:10:12: rules[1].name: 'a' is already the name of another rule");
+}
+
+TEST(Rules, TheirNumberIsLimited) {
+  std::string text = "tenants:\n";
+  for (int id = 1; id <= 17; ++id)
+    text += fmt::format("  - {{id: {0}, name: t{0}}}\n", id);
+  text += "rules:\n";
+  for (std::size_t i = 0; i <= link::kMaxRules; ++i)
+    text +=
+        fmt::format("  - {{name: r{}, tenant: {}, literal: abc, action: drop}}\n", i, 1 + i % 17);
+  const std::string mistake = only_mistake(with_top(text));
+  EXPECT_TRUE(mistake.ends_with("rules[16384].name: a router can have at most 16384 rules"))
+      << mistake;
+}
+
+TEST(Rules, TheSizeOfTheirTextIsLimited) {
+  Config config;
+  config.rules.push_back({.name = std::string(link::kMaxRuleTextBytes, 'a'), .tenant = 1});
+  const Node document;
+  Report report("f");
+  compile_rules({{document, config.rules, ""}}, config, false, {}, report);
+  Checked checked;
+  report.finish(checked);
+  ASSERT_EQ(checked.diagnostics.size(), 1U);
+  EXPECT_TRUE(to_string(checked.diagnostics[0]).contains("the rules list too many agents"));
 }
 
 class RulesFile : public testing::Test {

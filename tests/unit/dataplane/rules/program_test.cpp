@@ -6,7 +6,7 @@
 #include <array>
 
 #include "config/os/rule_program.hpp"
-#include "sluice/link/rule_text.hpp"
+#include "sluice/link/tenant_rules.hpp"
 
 namespace sluice {
 namespace {
@@ -31,6 +31,14 @@ TEST(RulesProgram, TellsWhatRulesCost) {
   EXPECT_EQ(costs[0].rules, 2U);
   EXPECT_GT(costs[0].cycles, 0U);
   EXPECT_GT(costs[0].bytes, 0U);
+}
+
+TEST(RulesProgram, LimitsTheAgentsThatOneTenantLists) {
+  const std::vector<Id> half(link::kMaxRuleIds / 2);
+  const auto outcome = check({{.from = half, .to = half}, {.from = std::vector<Id>(1)}});
+  ASSERT_EQ(outcome.faults.size(), 1U);
+  EXPECT_TRUE(outcome.faults[0].what.contains("list more than 1000000 agents"))
+      << outcome.faults[0].what;
 }
 
 TEST(RulesProgram, NamesEveryFaultWithItsPlace) {

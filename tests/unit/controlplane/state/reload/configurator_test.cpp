@@ -112,6 +112,38 @@ tenants:
   EXPECT_TRUE(groups.may_take(1, 16'384));
 }
 
+constexpr const char* kTwoTenants = "tenants: [{id: 1, name: one}, {id: 2, name: two}]\n";
+
+TEST_F(ConfiguratorTest, RouteSharesExcludeTheReserveOfTheTable) {
+  ASSERT_TRUE(apply(parse(kTwoTenants + std::string("limits: {reserved-percent: 25}"))));
+  const Reserves& routes = registry_.directory.admission().shares().routes;
+  constexpr std::uint64_t kRoom = 1024 - 32;
+  EXPECT_TRUE(routes.may_take(1, kRoom - kRoom / 8));
+  EXPECT_FALSE(routes.may_take(1, kRoom - kRoom / 8 + 1));
+}
+
+TEST_F(ConfiguratorTest, GroupMemoryIsCappedAtWhatTheDataplaneCanAddress) {
+  config::Config config = parse(kTwoTenants + std::string("limits: {reserved-percent: 25}"));
+  config.dataplane.group_memory_mb = 65'536;
+  ASSERT_TRUE(apply(config));
+  const Reserves& slots = registry_.directory.admission().shares().slots;
+  constexpr std::uint64_t kSlots = std::uint64_t{1} << 32;  // 16 GiB
+  EXPECT_TRUE(slots.may_take(1, kSlots - kSlots / 8));
+  EXPECT_FALSE(slots.may_take(1, kSlots - kSlots / 8 + 1));
+}
+
+TEST_F(ConfiguratorTest, ATenantKeepsTheFirstEntriesOfATooLongAllowList) {
+  std::string allow;
+  std::string others;
+  for (unsigned id = 2; id < 302; ++id) {
+    allow += fmt::format("{}{}", id == 2 ? "" : ", ", id);
+    others += fmt::format("  - {{id: {0}, name: t{0}}}\n", id);
+  }
+  ASSERT_TRUE(apply(parse("tenants:\n  - {id: 1, name: one, allow: [" + allow + "]}\n" + others)));
+  ASSERT_EQ(tenants_.at(1).allow.size(), 256u);
+  EXPECT_EQ(tenants_.at(1).allow.back(), 257u);
+}
+
 TEST_F(ConfiguratorTest, PutsEverythingIntoEffect) {
   ASSERT_TRUE(apply(parse(kFirst)));
   EXPECT_EQ(registry_.agents().size(), 3u);
