@@ -131,6 +131,7 @@ struct Port {
   Fec fec = Fec::kDefault;
   Pause pause = Pause::kDefault;
   Offload segmentation_offload = Offload::kAuto;
+  Offload early_discard = Offload::kAuto;
 
   std::uint32_t queue_count() const noexcept {
     return rx_queues.value_or(static_cast<std::uint32_t>(workers.size()));

@@ -64,6 +64,7 @@ bool follows(const Port& port, std::string_view key) {
   if (key == "fec") return port.fec == Fec::kDefault;
   if (key == "pause") return port.pause == Pause::kDefault;
   if (key == "segmentation-offload") return port.segmentation_offload == Offload::kAuto;
+  if (key == "early-discard") return port.early_discard == Offload::kAuto;
   if (key == "gateway") return !port.gateway;
   if (key == "members" || key == "bond") return !is_bond(port);
   return key == "lacp-rate" && (!is_bond(port) || port.bond != BondMode::kLacp);

@@ -43,6 +43,7 @@ void keep_in_dataplane(Port& port, const Port& now) {
   port.fec = now.fec;
   port.pause = now.pause;
   port.segmentation_offload = now.segmentation_offload;
+  port.early_discard = now.early_discard;
   port.latency_probes_to = now.latency_probes_to;
 }
 

@@ -49,6 +49,8 @@ struct SoftwareDriver {
   // Two processes can receive from the same interface, so a new dataplane can start beside the old
   // one.
   bool shares_wire = false;
+  // A full receive queue loses frames. With other drivers, the sender can wait for room.
+  bool overflows = false;
   std::string_view start_hint;  // the usual reason if the device does not start
   // The argument that names the kernel interface for the driver to take over; empty: there is none.
   std::string_view interface_argument;

@@ -289,6 +289,12 @@ inline constexpr std::tuple kPortKeys{
         {.help = "Whether an AF_PACKET port sends several messages as one UDP GSO packet. auto: "
                  "only to agents from which such packets arrive; on: to all agents and routers.",
          .change = Change::kLive}},
+    Key{"early-discard",
+        &Port::early_discard,
+        {.help = "Whether an overloaded worker discards the data of the busiest tenants before the "
+                 "receive queue overflows. auto: unless a full queue makes the sender wait, as "
+                 "with memif, vhost, or pause set to tx or on.",
+         .change = Change::kLive}},
 };
 
 inline constexpr std::tuple kHoldKeys{

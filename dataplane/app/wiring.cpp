@@ -236,7 +236,7 @@ Status Wiring::connect_ports(const Ports& ports) {
     for (std::uint16_t queue = 0; queue < queues.rx_queues; ++queue) {
       served[queues.poller[queue]].push_back(
           {port, queue, queues.dispatch, worker_bits(open->serving), open->interrupts.of(queue),
-           ports.queue_frames(port, queue)});
+           ports.queue_counters(port, queue), open->ring_frames(), &open->discards_early});
     }
     for (std::uint16_t worker = 0; worker < workers_.size(); ++worker) {
       auto way = way_to(*open, worker);

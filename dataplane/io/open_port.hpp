@@ -4,6 +4,7 @@
 #pragma once
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -98,6 +99,7 @@ struct OpenPort {
   std::uint16_t queue_limit() const noexcept {
     return wish_.max_queues == UINT16_MAX ? 0 : wish_.max_queues;
   }
+  std::uint32_t ring_frames() const;  // the most frames that can wait in one receive queue
   // Like Bond::admit(), with the port's VLAN and multicast groups, and like BondMember::leave().
   // Both reserve the drivers of the other members, whose MAC addresses the bonding driver may set.
   Status admit(BondMember& member) const;
@@ -129,6 +131,7 @@ struct OpenPort {
   std::string open_error;        // why the last attempt to replace the stand-in failed
   unsigned failed_attempts = 0;  // of a driver, to open the device or a member
   Losses earlier_losses;         // of the devices that the port had before
+  std::atomic<bool> discards_early{false};  // see ServedPort
 
  private:
   OpenPort(const config::Port& port, const PortsOptions& options, const Mempools& pools)

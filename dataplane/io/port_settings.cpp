@@ -11,6 +11,7 @@
 #include "dataplane/io/device.hpp"
 #include "dataplane/io/interface_request.hpp"
 #include "dataplane/io/open_port.hpp"
+#include "dataplane/io/receive_ring.hpp"
 
 namespace sluice::dataplane {
 
@@ -144,10 +145,17 @@ Result<std::vector<Nic::Reservation>> OpenPort::reserve_drivers() const {
   return all;
 }
 
+std::uint32_t OpenPort::ring_frames() const {
+  const auto devices = static_cast<std::uint32_t>(config::devices_of(wanted).size());
+  return frames_in_ring(*parse_device(first_device_), devices, plan.rx_descriptors,
+                        pools_.of(-1)->size);
+}
+
 Status OpenPort::change(const config::Port& next) {
   if (gate_ && !gate_->set_open(next.enabled))
     return fail(ErrorCode::kExhausted, "there is not enough memory to disable the port");
   if (peers_) peers_->set_mode(next.segmentation_offload);
+  discards_early = wants_early_discard(next, wish_.software);
   // The other settings are meant for the device that will replace a stand-in.
   if (first_device_ == stand_in(wanted.name)) return {};
   for (const auto& [device, position] : nics()) {

@@ -90,8 +90,8 @@ class Ports {
   // Call this after NicEvents::reading_ready.
   void publish_counters();
   // The counter of a receive queue, for the worker that polls the queue.
-  std::uint64_t* queue_frames(std::uint16_t port, std::uint16_t queue) const noexcept {
-    return &nics_.port[port].queue[queue].frames;
+  link::ReceiveQueueInfo* queue_counters(std::uint16_t port, std::uint16_t queue) const noexcept {
+    return &nics_.port[port].queue[queue];
   }
 
  private:

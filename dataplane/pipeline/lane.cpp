@@ -36,7 +36,7 @@ Result<LaneMemory> LaneMemory::allocate(const PipelineConfig& config) {
   if (!routes) return fail(std::move(routes.error()), "a worker's route cache");
   auto copies = Copies::allocate(config.copies, config.tables->members.capacity(), config.socket);
   if (!copies) return fail(std::move(copies.error()), "a worker's lists of receivers");
-  auto shares = NodeArray<FairShare>::create(kMaxWorkers, config.socket);
+  auto shares = NodeArray<ClassShare>::create(kMaxWorkers, config.socket);
   if (!shares) return fail(std::move(shares.error()), "a worker's shares of its rings");
   shares->populate(config.workers);
   routes->populate(routes->size());
@@ -59,7 +59,8 @@ Lane::Lane(const PipelineConfig& lane_config, LaneMemory memory)
       trace(config.exits.trace),
       dispatch_rings(std::move(memory.dispatch_rings)),
       most_to_hold(room_to_hold(config)),
-      limits(config.tables->rate_limits()) {
+      limits(config.tables->rate_limits()),
+      audit(~config.seed) {
   dead_letters.set(kDeadLetterLimit.rate_per_second, kDeadLetterLimit.burst, config.tsc_hz);
 }
 

@@ -19,6 +19,7 @@
 #include "dataplane/pipeline/pipeline.hpp"
 #include "dataplane/pipeline/rewrite_plain.hpp"
 #include "dataplane/pipeline/tally.hpp"
+#include "dataplane/pipeline/triage.hpp"
 #include "dataplane/pipeline/turn.hpp"
 #include "dataplane/table/negative_cache.hpp"
 #include "dataplane/table/route_cache.hpp"
@@ -67,7 +68,7 @@ struct LaneMemory {
   NodeArray<Turn> turns;
   NodeArray<RouteCache::Set> routes;
   Copies::Memory copies;
-  NodeArray<FairShare> dispatch_rings;
+  NodeArray<ClassShare> dispatch_rings;
 
   // Fails with kExhausted.
   static Result<LaneMemory> allocate(const PipelineConfig& config);
@@ -130,12 +131,13 @@ struct Lane {
   FairShare hold_ring;
   FairShare loads_ring;
   FairShare denied_ring;
-  NodeArray<FairShare> dispatch_rings;  // by worker
-  std::uint32_t most_to_hold;           // entries of the ring, each of which keeps a buffer
+  NodeArray<ClassShare> dispatch_rings;  // by worker
+  std::uint32_t most_to_hold;            // entries of the ring, each of which keeps a buffer
   RouterLimits& limits;
   // Last, so that they do not lie between the cache lines that every burst uses.
   FairRate dead_letters;
   RequestDesk desk;
+  SenderAudit audit;
 };
 
 // Returns the index of the port on which a frame was received, or kNoPort if the port table does

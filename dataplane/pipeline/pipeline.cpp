@@ -9,9 +9,9 @@
 #include <utility>
 
 #include "dataplane/pipeline/peer_life.hpp"
-#include "dataplane/pipeline/police.hpp"
 #include "dataplane/pipeline/port_change.hpp"
 #include "dataplane/pipeline/run.hpp"
+#include "dataplane/pipeline/triage.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -59,25 +59,20 @@ void process_mixed(Lane& lane, rte_mbuf** frames, unsigned n, std::uint64_t now_
   send_kept(lane);
 }
 
-// Whose share a frame uses that no stage has seen yet.
-std::uint32_t party_of_received(const Lane& lane, std::uint16_t port,
-                                const rte_mbuf& frame) noexcept {
-  const Tables& tables = *lane.config.tables;
-  // Pairs with the release store with which the applier published the object.
-  const ForwardingState& state = *tables.forwarding.load(std::memory_order_acquire);
-  const FrameView view{frame_start(frame), frame.data_len, frame.nb_segs != 1};
-  const Parsed parsed = parse(view, reception_of(state, *lane.config.ports, port, 0));
-  if (!parsed.has_envelope)
-    return party_of_address(FrameStart(view.data, view.bytes).source, lane.config.seed);
-  return party_of(tables, state, read_message(view.data, parsed, port), lane.config.seed);
-}
-
 bool has_much_room(const PipelineExits& exits) noexcept {
   const std::array rings = {exits.to_host, exits.to_hold, exits.to_control, exits.trace,
                             exits.denied,  exits.loads,   exits.beats};
   return std::ranges::all_of(rings, [](const rte_ring* ring) {
     return ring == nullptr || rte_ring_count(ring) < rte_ring_get_capacity(ring) / 8;
   });
+}
+
+void count_refused(link::PortCounters& counters, const Triaged& result,
+                   DropReason reason) noexcept {
+  if (result.for_kernel != 0) link::add(counters.to_host_dropped, result.for_kernel);
+  if (result.messages == 0) return;
+  link::add(counters.messages, result.messages);
+  link::add(counters.dropped[std::to_underlying(reason)], result.messages);
 }
 
 void clear(link::PortCounters& counters) noexcept {
@@ -154,15 +149,38 @@ void Pipeline::count_dispatched(std::uint16_t port, std::uint64_t frames,
 
 bool Pipeline::dispatch(std::uint16_t port, std::uint16_t worker, rte_ring* ring, rte_mbuf** frames,
                         unsigned n) noexcept {
-  const auto party = [&](const rte_mbuf& frame) { return party_of_received(*lane_, port, frame); };
-  const unsigned refused = enqueue_fairly(ring, lane_->dispatch_rings[worker], frames, n, party);
-  if (refused == 0) [[likely]]
-    return true;
-  link::PortCounters& counters = lane_->config.counters->port[port];
-  link::add(counters.messages, refused);
-  link::add(counters.dropped[static_cast<std::size_t>(DropReason::kDispatchFull)], refused);
-  rte_pktmbuf_free_bulk(frames, refused);
-  return refused != n;
+  const QueueRoom room{lane_->dispatch_rings[worker], rte_ring_free_count(ring),
+                       rte_ring_get_capacity(ring)};
+  const Triaged result = triage(*lane_, port, room, frames, n);
+  rte_ring_sp_enqueue_bulk(ring, reinterpret_cast<void* const*>(frames), result.kept, nullptr);
+  count_refused(lane_->config.counters->port[port], result, DropReason::kDispatchFull);
+  return result.kept != 0;
+}
+
+unsigned Pipeline::expedite(std::uint16_t port, rte_mbuf** frames, unsigned n,
+                            std::uint64_t now_tsc) noexcept {
+  std::array<rte_mbuf*, 4> urgent{};  // so few that a flood of them gains little
+  unsigned found = 0;
+  // Pairs with the release store with which the applier published the object.
+  const ForwardingState& state = *lane_->config.tables->forwarding.load(std::memory_order_acquire);
+  for (unsigned i = 0; i < n; ++i) {
+    if (found < urgent.size() && is_urgent(*frames[i], state.message_port)) {
+      urgent[found++] = frames[i];
+    } else {
+      frames[i - found] = frames[i];
+    }
+  }
+  if (found != 0) receive(port, urgent.data(), found, now_tsc);
+  return n - found;
+}
+
+unsigned Pipeline::admit(std::uint16_t port, const QueueRoom& room, rte_mbuf** frames,
+                         unsigned n) noexcept {
+  const Triaged result = triage(*lane_, port, room, frames, n);
+  if (result.kept == n) return n;
+  count_dispatched(port, n - result.kept, result.bytes);
+  count_refused(lane_->config.counters->port[port], result, DropReason::kOverload);
+  return result.kept;
 }
 
 void Pipeline::shut_out(rte_mbuf** frames, unsigned n, bool released) noexcept {

@@ -22,6 +22,7 @@ namespace sluice::dataplane {
 class Tables;
 struct Lane;
 struct PortChange;
+struct QueueRoom;
 
 // A worker's report to the manager that source guard refused a message. If the ring is full, the
 // report is lost.
@@ -105,6 +106,13 @@ class Pipeline {
   // room there are dropped (kDispatchFull). Returns whether any was passed.
   bool dispatch(std::uint16_t port, std::uint16_t worker, rte_ring* ring, rte_mbuf** frames,
                 unsigned n) noexcept;
+  // Processes a few urgent frames (triage.hpp) of a burst that would otherwise wait in a long
+  // backlog. Moves the others to the front, and returns their number.
+  unsigned expedite(std::uint16_t port, rte_mbuf** frames, unsigned n,
+                    std::uint64_t now_tsc) noexcept;
+  // Decides which of n <= 64 frames from a receive queue get a place in its backlog. Moves these to
+  // the front, and returns their number. Counts the others as received, and drops them (kOverload).
+  unsigned admit(std::uint16_t port, const QueueRoom& room, rte_mbuf** frames, unsigned n) noexcept;
   // At shutdown: drops frames that are still in a ring, either dispatched by another worker or
   // released from the hold queue (kShutdown).
   void shut_out(rte_mbuf** frames, unsigned n, bool released) noexcept;

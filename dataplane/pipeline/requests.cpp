@@ -87,16 +87,6 @@ bool pass_on(Lane& lane, link::Beat beat) noexcept {
   return !lane.desk.has_lost;
 }
 
-// Keeps the agent's lease from ending, at the cost of one report a second for a flood.
-void report_dropped(Lane& lane, const Burst& burst, const Envelope& envelope) noexcept {
-  if (burst.state->settings.heartbeats.per_second == 0) return;
-  RequestDesk::Told& told = lane.desk.drops[link::beat_class(envelope.source)];
-  const auto second = static_cast<std::uint16_t>(burst.now_ns / kNsPerSecond % UINT16_MAX + 1);
-  if (told.tenant == envelope.tenant.get() && told.second == second) return;
-  told = {.tenant = envelope.tenant.get(), .second = second};
-  pass_on(lane, link::dropped_beat(envelope.source, told.tenant));
-}
-
 link::Beat beat_of(const Lane& lane, const Burst& burst, unsigned i, const Message& message,
                    bool standby) noexcept {
   const Parsed parsed = lane.batch.parsed(i);
@@ -154,7 +144,7 @@ void take_heartbeat(Lane& lane, const Burst& burst, unsigned i, const Message& m
   } else if (state.control_plane_synced) {
     if (!lane.limits.heartbeats.allow(burst.now_tsc, party)) {
       dropped = DropReason::kPuntLimited;
-      report_dropped(lane, burst, message.envelope);
+      report_dropped(lane, *burst.state, message.envelope, burst.now_ns);
     } else if (!pass_on(lane, beat_of(lane, burst, i, message, terms->standby != 0))) {
       dropped = DropReason::kPuntFull;
     }
@@ -213,7 +203,7 @@ void take_report(Lane& lane, const Burst& burst, unsigned i, const Message& mess
 void turn_away(Lane& lane, const Burst& burst, unsigned i, const Message& message, bool is_known,
                DropReason reason) noexcept {
   const std::uint32_t party = party_of_sender(lane, burst, message, is_known);
-  if (is_known) report_dropped(lane, burst, message.envelope);
+  if (is_known) report_dropped(lane, *burst.state, message.envelope, burst.now_ns);
   if (!understands_busy(message.envelope) ||
       !lane.limits.refusals.allow(burst.now_tsc, [party] { return party; })) {
     return drop(lane, burst, i, reason, TraceStage::kPolice);
@@ -228,6 +218,16 @@ void turn_away(Lane& lane, const Burst& burst, unsigned i, const Message& messag
 }
 
 }  // namespace
+
+void report_dropped(Lane& lane, const ForwardingState& state, const Envelope& envelope,
+                    std::uint64_t now_ns) noexcept {
+  if (state.settings.heartbeats.per_second == 0) return;
+  RequestDesk::Told& told = lane.desk.drops[link::beat_class(envelope.source)];
+  const auto second = static_cast<std::uint16_t>(now_ns / kNsPerSecond % UINT16_MAX + 1);
+  if (told.tenant == envelope.tenant.get() && told.second == second) return;
+  told = {.tenant = envelope.tenant.get(), .second = second};
+  pass_on(lane, link::dropped_beat(envelope.source, told.tenant));
+}
 
 void punt(Lane& lane, const Burst& burst, unsigned i, const Message& message) noexcept {
   if (is_report(message.envelope) && burst.state->settings.heartbeats.reports != 0)

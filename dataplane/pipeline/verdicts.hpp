@@ -42,6 +42,11 @@ void hold_unknown(Lane& lane, const Burst& burst, unsigned i) noexcept;
 void punt(Lane& lane, const Burst& burst, unsigned i, const Message& message) noexcept;
 void answer_echo(Lane& lane, const Burst& burst, unsigned i) noexcept;
 
+// Keeps the lease of an agent whose heartbeat or request was dropped from ending, at the cost of
+// one report a second for a flood.
+void report_dropped(Lane& lane, const ForwardingState& state, const Envelope& envelope,
+                    std::uint64_t now_ns) noexcept;
+
 // Drops frame i of the batch, which is no valid message.
 void drop_frame(Lane& lane, const Burst& burst, unsigned i, const Parsed& parsed) noexcept;
 

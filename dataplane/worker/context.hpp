@@ -12,6 +12,7 @@
 #include <rte_ring.h>
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <mutex>
 #include <vector>
@@ -19,6 +20,7 @@
 #include "dataplane/pipeline/pipeline.hpp"
 #include "dataplane/pipeline/ports.hpp"
 #include "dataplane/worker/waker.hpp"
+#include "sluice/link/nics.hpp"
 #include "sluice/link/status.hpp"
 
 namespace sluice::dataplane {
@@ -41,7 +43,11 @@ struct ServedPort {
   bool dispatch = false;
   std::uint64_t workers = UINT64_MAX;  // a bit for each worker that serves the port
   QueueInterrupt interrupt{};
-  std::uint64_t* frames = nullptr;  // the queue's counter in shared memory, if it has one
+  link::ReceiveQueueInfo* counters = nullptr;  // in shared memory, if the queue has them
+  std::uint32_t ring_frames = 0;               // the most frames that can wait in the queue
+  // Whether the worker may discard frames to keep the queue from overflowing; null: never. The
+  // setting can change at any time. Relaxed, because no other data depends on it.
+  const std::atomic<bool>* discards_early = nullptr;
 };
 static_assert(kMaxWorkers == 64, "`workers` has one bit per worker");
 

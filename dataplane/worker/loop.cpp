@@ -21,20 +21,10 @@ unsigned take(rte_ring* ring, rte_mbuf** frames, unsigned n) noexcept {
 }  // namespace
 
 Worker::Loop::Polled::Polled(const WorkerContext& context)
-    : dispatched(context.rings.dispatch_in),
+    : receiver(context, [] { return rte_rdtsc(); }),
+      dispatched(context.rings.dispatch_in),
       passed(context.rings.transmit_in),
       idler(std::make_unique<Idler>(context)) {
-  for (const ServedPort& served : context.served) {
-    Source& source = sources.emplace_back();
-    source.port = served.port;
-    source.dpdk_port = context.ports->port[served.port].dpdk_port;
-    source.queue = served.rx_queue;
-    source.frames = served.frames;
-    if (served.dispatch) {
-      source.dispatcher =
-          std::make_unique<Dispatcher>(context.index, served.workers, context.rings.dispatch_out);
-    }
-  }
   for (unsigned port = 0; port < kMaxPorts; ++port) {
     const std::uint16_t queue = context.egress[port].tx_queue;
     if (queue != kNoQueue && context.ports->port[port].bond)
@@ -64,10 +54,13 @@ bool Worker::Loop::has_taken_ports() noexcept {
   return true;
 }
 
-void Worker::Loop::take_ports() noexcept {
+void Worker::Loop::take_ports(std::uint64_t now_tsc) noexcept {
   NextPorts* next = offered_.load(std::memory_order_acquire);
   if (next == nullptr) [[likely]]
     return;
+  next->polled.receiver.inherit(polled_.receiver);
+  polled_.receiver.flush(*pipeline_, now_tsc);
+  wake_others(now_tsc, false);
   std::swap(polled_, next->polled);
   pipeline_->change_ports(next->change);
   offered_.store(nullptr, std::memory_order_release);
@@ -99,7 +92,7 @@ void Worker::Loop::run(const std::atomic<bool>& stop) noexcept {
 }
 
 unsigned Worker::Loop::poll(std::uint64_t now_tsc) noexcept {
-  unsigned work = poll_queues(now_tsc);
+  unsigned work = polled_.receiver.poll(*pipeline_, now_tsc);
   work += poll_rings(now_tsc, work >= burst_);
   // Sending waiting frames counts as work only if a port accepts some. A port that accepts no
   // frames for a long time (a broken device, a stalled peer) must not keep the core busy.
@@ -109,33 +102,6 @@ unsigned Worker::Loop::poll(std::uint64_t now_tsc) noexcept {
   // and the pipeline may have kept its frames, so the worker must not sleep.
   const unsigned quiet = pipeline_->take_quiet();
   return work < burst_ ? work - std::min(quiet, work) : work;
-}
-
-unsigned Worker::Loop::poll_queues(std::uint64_t now_tsc) noexcept {
-  unsigned work = 0;
-  bool more = false;  // the last burst was full, so its queue probably has another one
-  for (const Source& source : polled_.sources) {
-    const unsigned received = rte_eth_rx_burst(source.dpdk_port, source.queue, frames_.data(),
-                                               static_cast<std::uint16_t>(burst_));
-    if (received == 0) continue;
-    work += received;
-    ++bursts_;
-    if (source.frames != nullptr) link::add(*source.frames, received);
-    unsigned own = received;
-    if (source.dispatcher) {
-      own = source.dispatcher->spread(*pipeline_, source.port, frames_.data(), received);
-      to_wake_ |= source.dispatcher->take_wakeups();
-    }
-    if (own == 0) continue;
-    more = received == burst_;
-    if (more && pipeline_->gains_from_keeping()) {
-      pipeline_->receive_and_keep(source.port, frames_.data(), own, now_tsc);
-    } else {
-      pipeline_->receive(source.port, frames_.data(), own, now_tsc);
-    }
-  }
-  if (!more) pipeline_->send_kept();
-  return work;
 }
 
 unsigned Worker::Loop::poll_rings(std::uint64_t now_tsc, bool busy) noexcept {
@@ -168,7 +134,7 @@ void Worker::Loop::wake_others(std::uint64_t now_tsc, bool busy) noexcept {
     woke_manager_tsc_ = now_tsc;
     context_.manager->wake();
   }
-  std::uint64_t workers = pipeline_->take_worker_wakeups() | std::exchange(to_wake_, 0);
+  std::uint64_t workers = pipeline_->take_worker_wakeups() | polled_.receiver.take_wakeups();
   for (; workers != 0; workers &= workers - 1) {
     const auto worker = static_cast<std::size_t>(std::countr_zero(workers));
     if (worker < context_.wakers.size() && context_.wakers[worker] != nullptr) {
@@ -188,7 +154,8 @@ void Worker::Loop::account(std::uint64_t now_tsc) noexcept {
 }
 
 void Worker::Loop::housekeep(std::uint64_t now_tsc) noexcept {
-  take_ports();
+  link::add(counters_.bursts, polled_.receiver.take_bursts());
+  take_ports(now_tsc);
   for (const BondQueue& bond : polled_.bonds)  // makes the driver send its marker responses
     rte_eth_tx_burst(bond.dpdk_port, bond.queue, frames_.data(), 0);
   pipeline_->set_clock(now_tsc, realtime_ns());
@@ -198,7 +165,6 @@ void Worker::Loop::housekeep(std::uint64_t now_tsc) noexcept {
   }
   link::add(counters_.loops, loops_ - std::exchange(loops_published_, loops_));
   link::add(counters_.busy_loops, std::exchange(busy_loops_, 0));
-  link::add(counters_.bursts, std::exchange(bursts_, 0));
   link::add(counters_.busy_tsc, std::exchange(busy_tsc_, 0));
   if (longest_tsc_ > link::read(counters_.longest_loop_tsc)) {
     std::atomic_ref(counters_.longest_loop_tsc).store(longest_tsc_, std::memory_order_relaxed);
@@ -213,10 +179,7 @@ void Worker::Loop::clear_counters() noexcept {
     if (&words[i] == &counters_.clear_requests) continue;
     std::atomic_ref(words[i]).store(0, std::memory_order_relaxed);
   }
-  for (const Source& source : polled_.sources) {
-    if (source.frames != nullptr)
-      std::atomic_ref(*source.frames).store(0, std::memory_order_relaxed);
-  }
+  polled_.receiver.clear_counters();
   longest_tsc_ = 0;
 }
 
@@ -245,7 +208,7 @@ void Worker::Loop::rest(std::uint64_t now_tsc) noexcept {
 }
 
 void Worker::Loop::finish() noexcept {
-  pipeline_->send_kept();
+  polled_.receiver.flush(*pipeline_, rte_rdtsc());
   drain_rings();
   for (unsigned i = 0; i < kFinalDrains && !pipeline_->egress_idle(); ++i)
     pipeline_->drain_egress();

@@ -15,8 +15,8 @@
 #include "dataplane/pipeline/port_change.hpp"
 #include "dataplane/table/tables.hpp"
 #include "dataplane/worker/context.hpp"
-#include "dataplane/worker/dispatch.hpp"
 #include "dataplane/worker/idle.hpp"
+#include "dataplane/worker/receiver.hpp"
 #include "dataplane/worker/ring_scan.hpp"
 #include "dataplane/worker/worker.hpp"
 #include "sluice/base/cacheline.hpp"
@@ -44,13 +44,6 @@ class alignas(kCacheLineBytes) Worker::Loop {
   void finish() noexcept;
 
  private:
-  struct Source {
-    std::uint16_t port = 0;
-    std::uint16_t dpdk_port = 0;
-    std::uint16_t queue = 0;
-    std::uint64_t* frames = nullptr;
-    std::unique_ptr<Dispatcher> dispatcher;  // null: this worker processes all frames itself
-  };
   struct BondQueue {  // this worker's transmit queue of a bond
     std::uint16_t dpdk_port = 0;
     std::uint16_t queue = 0;
@@ -59,7 +52,7 @@ class alignas(kCacheLineBytes) Worker::Loop {
   struct Polled {
     explicit Polled(const WorkerContext& context);
 
-    std::vector<Source> sources;
+    Receiver receiver;
     RingScan dispatched;
     RingScan passed;
     std::unique_ptr<Idler> idler;
@@ -72,12 +65,11 @@ class alignas(kCacheLineBytes) Worker::Loop {
   using Frames = std::array<rte_mbuf*, kMaxBurst>;
 
   unsigned poll(std::uint64_t now_tsc) noexcept;
-  unsigned poll_queues(std::uint64_t now_tsc) noexcept;
   unsigned poll_rings(std::uint64_t now_tsc, bool busy) noexcept;
   void wake_others(std::uint64_t now_tsc, bool busy) noexcept;
   void account(std::uint64_t now_tsc) noexcept;
   void housekeep(std::uint64_t now_tsc) noexcept;
-  void take_ports() noexcept;
+  void take_ports(std::uint64_t now_tsc) noexcept;
   void clear_counters() noexcept;
   void rest(std::uint64_t now_tsc) noexcept;
   void drain_rings() noexcept;
@@ -88,14 +80,12 @@ class alignas(kCacheLineBytes) Worker::Loop {
   Polled polled_;
   unsigned burst_;
   Frames frames_;
-  std::uint64_t to_wake_ = 0;  // a bit for each worker that was given frames
   std::uint64_t woke_manager_tsc_ = 0;
 
   std::uint64_t loops_ = 0;
   std::uint64_t busy_since_tsc_ = 0;  // start of the last loop; 0: it had no work
   std::uint64_t loops_published_ = 0;
   std::uint64_t busy_loops_ = 0;
-  std::uint64_t bursts_ = 0;
   std::uint64_t busy_tsc_ = 0;
   std::uint64_t longest_tsc_ = 0;
   std::uint64_t clears_seen_ = 0;

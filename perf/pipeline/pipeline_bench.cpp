@@ -120,6 +120,33 @@ Stages run_stages(BenchWorld& world, const Setting& setting, std::uint64_t messa
   return {per_message(0), per_message(1), per_message(2), per_message(3), per_message(4)};
 }
 
+// Returns the cycles in which an overloaded worker refuses a message and frees its buffer.
+double run_discarding(BenchWorld& world, const Setting& setting, std::uint64_t messages) {
+  auto counters = std::make_unique<link::WorkerCounters>();
+  const auto pipeline = Pipeline::create({.tsc_hz = rte_get_tsc_hz(),
+                                          .ports = &world.ports(),
+                                          .tables = &world.tables(),
+                                          .mempool = world.pool(),
+                                          .counters = counters.get()});
+  if (!pipeline) throw std::runtime_error(pipeline.error().message());
+  const auto share = std::make_unique<ClassShare>();
+  const QueueRoom nearly_full{*share, 64, 1024};
+  perf::MessageSource source{.maker = maker_for(setting), .left = messages};
+  const perf::ReceiveCallback callback(source);
+  std::array<rte_mbuf*, kMaxBurst> frames;
+  std::uint64_t cycles = 0;
+  for (std::uint64_t received = 0; received < messages;) {
+    const unsigned n =
+        rte_eth_rx_burst(0, 0, frames.data(), static_cast<std::uint16_t>(setting.burst));
+    const std::uint64_t start = rte_rdtsc();
+    const unsigned kept = (*pipeline)->admit(0, nearly_full, frames.data(), n);
+    cycles += rte_rdtsc() - start;
+    rte_pktmbuf_free_bulk(frames.data(), kept);
+    received += n;
+  }
+  return static_cast<double>(cycles) / static_cast<double>(counters->port[0].messages);
+}
+
 perf::Measurement result(const Setting& setting, const char* stage) {
   perf::Measurement m("pipeline_cycles_per_message", "cycles");
   m.param("stage", stage)
@@ -193,15 +220,16 @@ void measure_total(BenchWorld& world, const Setting& setting, const Options& opt
 }
 
 void measure_stages(BenchWorld& world, const Setting& setting, const Options& options) {
-  std::array<const char*, 5> names = {"rx_and_make", "classify", "resolve", "police_rewrite",
-                                      "egress"};
+  const std::array names = {"rx_and_make",    "classify", "resolve",
+                            "police_rewrite", "egress",   "discard"};
   std::vector<perf::Measurement> stages;
   for (const char* name : names)
     stages.push_back(result(setting, name));
   for (int run = 0; run < options.runs; ++run) {
     const Stages s = run_stages(world, setting, options.messages / 4);
-    const std::array<double, 5> samples = {s.receive, s.classify, s.resolve, s.police_rewrite,
-                                           s.egress};
+    const double discard = run_discarding(world, setting, options.messages / 4);
+    const std::array samples = {s.receive,        s.classify, s.resolve,
+                                s.police_rewrite, s.egress,   discard};
     for (std::size_t i = 0; i < samples.size(); ++i)
       stages[i].add(samples[i]);
   }

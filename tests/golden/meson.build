@@ -28,6 +28,11 @@ decide_test = executable('decide_test', 'decide_test.cpp', dependencies: [apply_
   override_options: seldom_run)
 test('decide', decide_test, protocol: 'gtest', suite: 'unit', timeout: 120)
 
+# A worker's reception under overload, behind a simulated NIC in virtual time.
+overload_test = executable('overload_test', 'bounded_nic.cpp', 'overload_test.cpp',
+  dependencies: [worker_dep, world_dep], override_options: grouped + message_path + seldom_run)
+test('overload', overload_test, protocol: 'gtest', suite: 'simulation', timeout: 120)
+
 # Whole workers in their own threads, over the same ports. Not under the thread sanitizer, which does not support the
 # fences that order rte_ring's plain loads and stores.
 if get_option('b_sanitize') != 'thread'

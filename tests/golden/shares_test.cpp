@@ -320,5 +320,17 @@ TEST_F(SharedRings, FramesForAnotherWorker) {
   EXPECT_EQ(world.missing_buffers(), 0U);
 }
 
+TEST_F(SharedRings, DataForAnotherWorkerLeavesRoomForItsTenantsHeartbeatsAndHighClasses) {
+  Packet low = noisy(Id{});
+  low.envelope.set_class_and_lifetime(0, 0);
+  Packet heartbeat = low;
+  heartbeat.envelope.type = static_cast<std::uint8_t>(MessageType::kHeartbeat);
+  EXPECT_LT(taken_by(other_worker, low, 300), 300U);
+  EXPECT_EQ(taken_by(other_worker, heartbeat, 5), 5U);
+  EXPECT_EQ(taken_by(other_worker, noisy(Id{}), 5), 5U);
+  for (void* frame = nullptr; rte_ring_sc_dequeue(other_worker.get(), &frame) == 0;)
+    rte_pktmbuf_free(static_cast<rte_mbuf*>(frame));
+}
+
 }  // namespace
 }  // namespace sluice::golden::shares_test

@@ -68,6 +68,24 @@ void worker_loses_core(const Facts& facts, Found& found) {
   }
 }
 
+void worker_overloaded(const Facts& facts, Found& found) {
+  for (const auto& port : facts.status.dataplane().ports()) {
+    for (const auto& worker : facts.status.dataplane().workers()) {
+      const std::string core = std::to_string(worker.core());
+      const Trend discarded = facts.recent[key_of("discarded", key_of(port.name(), core))];
+      if (!discarded.keeps_growing()) continue;
+      const std::uint64_t frames = facts.recent[key_of("frames", key_of(port.name(), core))].growth;
+      found
+          .add("port " + port.name(),
+               fmt::format("the worker on core {} is overloaded: it discarded {} in {} s, {} of "
+                           "its frames",
+                           core, counted(discarded.growth, "message"), kTrendSeconds,
+                           percent_text(discarded.growth, std::max(frames, discarded.growth))))
+          .labels = {{"port", port.name()}, {"core", core}};
+    }
+  }
+}
+
 void add_tables(const Facts& facts, bool are_full, Found& found) {
   const auto& tables = facts.status.dataplane().tables();
   const std::array all{Use{"routes", tables.routes(), tables.routes_capacity()},
@@ -132,6 +150,7 @@ void steady_drops(const Facts& facts, Found& found) {
     if (!dropped.keeps_growing() || dropped.growth <= kTrendSeconds) continue;
     if (dropped.growth * 100 <= messages) continue;
     if (is_caused_by_missing_service(facts, kind.reason) != kOfMissingService) continue;
+    if (kind.reason == "overload") continue;  // The row worker_overloaded names the place.
     if (kind.reason == "egress_full" && only_stuck_ports_are_congested(facts)) continue;
     Finding& finding = found.add(
         "drops " + kind.reason,
@@ -144,6 +163,8 @@ void steady_drops(const Facts& facts, Found& found) {
 
 constexpr Alert kWorkerLosesCore{
     .name = "SluiceWorkerLosesCore", .after = "5m", .labels = "worker, core", .bridges_gaps = true};
+constexpr Alert kWorkerOverloaded{
+    .name = "SluiceWorkerOverloaded", .after = "5m", .labels = "port, core", .bridges_gaps = true};
 constexpr Alert kTableNearlyFull{"SluiceTableNearlyFull", "5m", "table"};
 constexpr Alert kMessagesDropped{
     .name = "SluiceMessagesDropped", .after = "5m", .labels = "reason", .bridges_gaps = true};
@@ -166,6 +187,10 @@ constexpr Row kRows[] = {
     {"worker_loses_core", Severity::kHarms, kWorkerLosesCore,
      "Other programs take more than 5 % of the core of a worker that polls",
      "`sluice doctor` says how to isolate the core", worker_loses_core},
+    {"worker_overloaded", Severity::kHarms, kWorkerOverloaded,
+     "A worker keeps discarding data because it cannot keep up with a port",
+     "add workers, or make content rules cheaper; `sluice stats --watch` shows each worker's load",
+     worker_overloaded},
     {"table_full", Severity::kHarms, kTableNearlyFull,
      "A table of the dataplane is 95 % full",
      "raise its limit, and restart the dataplane", table_full},

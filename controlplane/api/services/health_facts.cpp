@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "controlplane/api/jobs/job_link.hpp"
@@ -81,6 +82,20 @@ std::vector<std::string> missing_members(const Subsystems& subsystems,
   return missing;
 }
 
+// Leaves out the workers that have never discarded a message of the port.
+void sample_overload(const link::StatusRegion& status, const config::Port& port,
+                     std::uint16_t index, Sample& to) {
+  for (std::uint32_t worker = 0; worker < kMaxWorkers; ++worker) {
+    if (status.worker[worker].used == 0) continue;
+    const link::PortCounters& own = status.counters[worker].port[index];
+    const auto discarded = link::read(own.dropped[std::to_underlying(DropReason::kOverload)]);
+    if (discarded == 0) continue;
+    const std::string queue = key_of(port.name, std::to_string(status.worker[worker].core));
+    to[key_of("discarded", queue)] = discarded;
+    to[key_of("frames", queue)] = link::read(own.frames);
+  }
+}
+
 void sample_port(const link::StatusRegion& status, const config::Port& port, std::uint16_t index,
                  Sample& to) {
   const auto sum = [&](const auto& counter_of) {
@@ -105,6 +120,7 @@ void sample_port(const link::StatusRegion& status, const config::Port& port, std
     to[key_of("sent", queue)] = link::read(own.egress_frames);
     to[key_of("queued", queue)] = link::read(own.egress_queued);
   }
+  sample_overload(status, port, index, to);
   for (std::size_t reason = 0; reason < kDropReasons; ++reason) {
     to[key_of("dropped", kDropReasonInfo[reason].label)] +=
         sum([&](const auto& of) -> auto& { return of.dropped[reason]; });

@@ -14,7 +14,10 @@
 
 namespace sluice {
 
-class FairShare {
+// With several ranks, only a party's places of the same or a higher rank count against a new one.
+// A party thus loses its lowest ranks first, but no rank gives it more than its share.
+template <std::uint32_t kRanks>
+class RankedShare {
  public:
   static constexpr std::uint32_t kParties = 1024;  // numbers that differ by this are one party
 
@@ -31,16 +34,27 @@ class FairShare {
 
   // Returns whether the party may take one of the `free` places, and if so counts it as taken.
   bool admit(std::uint32_t party, std::uint64_t free, std::uint64_t capacity) noexcept {
-    if (!is_tight(free, capacity)) {
-      keep_newest(0);
-      return free != 0;
-    }
-    keep_newest(std::min<std::uint64_t>(capacity - free, kRemembered - 1));
-    std::uint16_t& taken = taken_[party % kParties];
-    if (!leaves_room(taken, free)) return false;
-    ++taken;
-    order_[(oldest_ + size_++) % kRemembered] = static_cast<std::uint16_t>(party % kParties);
+    if (!settle(free, capacity)) return free != 0;
+    if (!leaves_room(taken(party, 0), free)) return false;
+    take(party, 0);
     return true;
+  }
+
+  // The steps of admit(), for callers that admit many at once. settle() forgets the places that
+  // have been given back, and returns is_tight().
+  bool settle(std::uint64_t free, std::uint64_t capacity) noexcept {
+    const bool tight = is_tight(free, capacity);
+    keep_newest(tight ? std::min<std::uint64_t>(capacity - free, kRemembered - 1) : 0);
+    return tight;
+  }
+  std::uint32_t taken(std::uint32_t party, std::uint32_t rank) const noexcept {
+    return taken_[party % kParties][rank];
+  }
+  void take(std::uint32_t party, std::uint32_t rank) noexcept {
+    keep_newest(kRemembered - 1);
+    const auto place = static_cast<std::uint16_t>(party % kParties * kRanks + rank);
+    order_[(oldest_ + size_++) % kRemembered] = place;
+    count(place, 1);
   }
 
  private:
@@ -49,14 +63,22 @@ class FairShare {
 
   void keep_newest(std::uint64_t places) noexcept {
     for (; size_ > places; --size_)
-      --taken_[order_[oldest_++ % kRemembered]];
+      count(order_[oldest_++ % kRemembered], -1);
+  }
+  void count(std::uint16_t place, int change) noexcept {
+    for (std::uint32_t rank = 0; rank <= place % kRanks; ++rank) {
+      std::uint16_t& taken = taken_[place / kRanks][rank];
+      taken = static_cast<std::uint16_t>(taken + change);
+    }
   }
 
   std::uint32_t oldest_ = 0;
   std::uint32_t size_ = 0;
-  std::array<std::uint16_t, kRemembered> order_{};  // who took the newest places
-  std::array<std::uint16_t, kParties> taken_{};     // how often each party is in order_
+  std::array<std::uint16_t, kRemembered> order_{};  // party and rank of the newest places
+  // By party and rank: its places in order_ with at least that rank.
+  std::array<std::array<std::uint16_t, kRanks>, kParties> taken_{};
 };
+using FairShare = RankedShare<1>;
 
 // A rate limit whose bucket is shared in this way. A small bucket cannot keep room, so there each
 // party may use the burst, and all together a few more, which later actions pay back. The caller

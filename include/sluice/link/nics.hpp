@@ -129,6 +129,9 @@ struct NicSlot {
 struct alignas(64) ReceiveQueueInfo {
   std::uint64_t frames;
   std::uint64_t worker;
+  // Bursts that left more frames waiting. A queue without any cannot have overflowed, unless its
+  // worker hangs. 0 in releases up to 0.6.0.
+  std::uint64_t full_bursts;
 };
 
 // PortInfo::missed is the sum of `rx_overflows` and `rx_errors`.

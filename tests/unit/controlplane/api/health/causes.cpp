@@ -320,6 +320,12 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { r.facts.status.mutable_link()->set_state(api::LINK_SYNCING); }},
       {"worker_hangs", "core 1", [](R& r) { r.rates["loops/1"] = 0; }},
       {"worker_loses_core", "6 %", [](R& r) { r.rates["waited_ns/1"] = 60 * kNsPerMs; }},
+      {"worker_overloaded", "core 1 is overloaded: it discarded 2,100 messages in 7 s, 30 %",
+       [](R& r) {
+         r.rates["frames/agents/1"] = 1000;
+         r.rates["discarded/agents/1"] = r.rates["dropped/overload"] = 300;
+         r.facts.drop_kinds = {{"overload", "discarded early", "add workers"}};
+       }},
       {"table_full", "95 of 100", [](R& r) { r.facts.members = {"members", 95, 100}; }},
       {"table_filling", "90 of 100", [](R& r) { r.dataplane().mutable_tables()->set_routes(90); }},
       {"buffers_low", "of 1,000", [](R& r) { r.conditions["few_buffers"] = 1; }},
