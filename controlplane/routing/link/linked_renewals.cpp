@@ -1,10 +1,8 @@
 #include "controlplane/routing/link/linked_renewals.hpp"
 
-#include <algorithm>
 #include <functional>
 #include <optional>
 #include <tuple>
-#include <utility>
 
 #include "sluice/base/clock.hpp"
 
@@ -83,36 +81,13 @@ void LinkedRenewals::tick(Time now, std::uint16_t message_port) {
   was_ready_ = was_ready_ || is_ready;
   if (now.monotonic_ns - counted_ns_ < kNsPerSecond) return;
 
-  const Totals next = totals();
-  const Totals last = std::exchange(last_, next);
-  const bool is_first = std::exchange(counted_ns_, now.monotonic_ns) == 0 || last.frames == 0;
-  // Counters begin anew when they are cleared, and with another dataplane.
-  const auto since = [&](std::uint64_t Totals::* total) {
-    return is_first ? 0 : next.*total - std::min(next.*total, last.*total);
-  };
-  // Agents repeat a heartbeat that gets no answer, so only a heavy loss endangers their leases.
-  if (since(&Totals::unseen) > since(&Totals::frames) / 2) renewals_.missed_any(now.monotonic_ns);
-  renewals_.measure(now.monotonic_ns, parts_.inband.counters().requests, since(&Totals::dropped));
-}
-
-LinkedRenewals::Totals LinkedRenewals::totals() const {
-  Totals sum;
+  counted_ns_ = now.monotonic_ns;
   const link::StatusRegion* status = parts_.link.status();
-  if (status == nullptr) return sum;
-  sum.dropped = parts_.link.info().punts_lost;
-  for (std::uint32_t port = 0; port < std::min<std::uint32_t>(status->ports, kMaxPorts); ++port) {
-    sum.unseen += link::read(status->port[port].missed);
-    for (std::uint32_t i = 0; i < std::min<std::uint32_t>(status->workers, kMaxWorkers); ++i) {
-      const link::PortCounters& counters = status->counters[i].port[port];
-      const auto dropped = [&](DropReason reason) {
-        return link::read(counters.dropped[std::to_underlying(reason)]);
-      };
-      sum.frames += link::read(counters.frames);
-      sum.unseen += dropped(DropReason::kDispatchFull);
-      sum.dropped += dropped(DropReason::kPuntLimited) + dropped(DropReason::kPuntFull);
-    }
-  }
-  return sum;
+  const auto losses = status == nullptr
+                          ? ReceiveLosses::Period()
+                          : losses_.read(*status, parts_.link.nics(), link.punts_lost);
+  if (losses.endangers_leases) renewals_.missed_any(now.monotonic_ns);
+  renewals_.measure(now.monotonic_ns, parts_.inband.counters().requests, losses.requests);
 }
 
 }  // namespace sluice::controlplane

@@ -11,6 +11,7 @@
 #include "controlplane/registry/inband.hpp"
 #include "controlplane/registry/renewals.hpp"
 #include "controlplane/routing/link/link.hpp"
+#include "controlplane/routing/link/receive_losses.hpp"
 
 namespace sluice::controlplane {
 
@@ -39,17 +40,10 @@ class LinkedRenewals final : private LinkObserver {
   bool was_ready() const { return was_ready_; }
 
  private:
-  struct Totals {
-    std::uint64_t frames = 0;
-    std::uint64_t unseen = 0;   // frames that the router lost before a worker could read them
-    std::uint64_t dropped = 0;  // requests and heartbeats
-  };
-
   void on_connected() override;
   void on_beats(std::span<const link::Beat> beats) override;
   void on_report(const link::Report& report, std::string_view payload) override;
   void answer(const link::Beat& beat, const Envelope& envelope);
-  Totals totals() const;
 
   Parts parts_;
   Renewals renewals_;
@@ -57,7 +51,7 @@ class LinkedRenewals final : private LinkObserver {
   std::uint16_t message_port_ = 0;
   bool was_ready_ = false;
   std::uint64_t counted_ns_ = 0;
-  Totals last_;
+  ReceiveLosses losses_;
 };
 
 }  // namespace sluice::controlplane
