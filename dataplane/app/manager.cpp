@@ -400,6 +400,8 @@ void Manager::periodic(std::uint64_t now_ns) {
     core_times_.publish(parts_.status);
     parts_.status.tables.mbufs = parts_.mempools.total();
     parts_.status.tables.mbufs_free = parts_.mempools.free();
+    const rte_mempool& scarcest = parts_.mempools.scarcest();
+    parts_.status.scarcest_pool = {scarcest.size, ::rte_mempool_avail_count(&scarcest)};
     parts_.status.log = {.lost = parts_.log.lost(), .waits_ns = parts_.log.waits_ns()};
   }
 }

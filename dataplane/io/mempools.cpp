@@ -4,6 +4,8 @@
 #include <rte_errno.h>
 #include <rte_mbuf.h>
 
+#include <algorithm>
+
 namespace sluice::dataplane {
 
 Result<Mempools> Mempools::create(const MempoolOptions& options) {
@@ -52,6 +54,11 @@ std::uint64_t Mempools::free() const noexcept {
   for (const auto& pool : pools_)
     count += ::rte_mempool_avail_count(pool.pool);
   return count;
+}
+
+const rte_mempool& Mempools::scarcest() const noexcept {
+  const auto free_in = [](const Pool& pool) { return ::rte_mempool_avail_count(pool.pool); };
+  return *std::ranges::min_element(pools_, {}, free_in)->pool;
 }
 
 }  // namespace sluice::dataplane

@@ -37,6 +37,7 @@ class Mempools {
 
   std::uint64_t total() const noexcept;
   std::uint64_t free() const noexcept;
+  const rte_mempool& scarcest() const noexcept;  // the pool with the fewest free buffers
 
  private:
   struct Pool {

@@ -113,6 +113,12 @@ void table_filling(const Facts& facts, Found& found) {
 
 void buffers_low(const Facts& facts, Found& found) {
   if (!facts.recent["few_buffers"].holds()) return;
+  if (const std::uint64_t in_pool = facts.recent["pool_mbufs"].value; in_pool != 0) {
+    found.add("buffers", fmt::format("only {} of {} are free on one NUMA node",
+                                     with_commas(facts.recent["pool_mbufs_free"].value),
+                                     with_commas(in_pool)));
+    return;
+  }
   const auto& tables = facts.status.dataplane().tables();
   found.add("buffers", fmt::format("only {} of {} are free", with_commas(tables.mbufs_free()),
                                    with_commas(tables.mbufs())));

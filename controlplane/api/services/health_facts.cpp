@@ -148,6 +148,17 @@ void sample_transmitters(const link::NicRegion& nics, const config::Port& port, 
   }
 }
 
+void sample_buffers(const link::StatusRegion& status, Sample& to) {
+  std::uint64_t mbufs = link::read(status.tables.mbufs);
+  std::uint64_t free = link::read(status.tables.mbufs_free);
+  if (const auto in_pool = link::read(status.scarcest_pool.mbufs);
+      in_pool != 0 && in_pool < mbufs) {
+    mbufs = to["pool_mbufs"] = in_pool;
+    free = to["pool_mbufs_free"] = link::read(status.scarcest_pool.mbufs_free);
+  }
+  to["few_buffers"] = free * 20 < mbufs ? 1 : 0;
+}
+
 void sample_workers(const link::StatusRegion& status, Sample& to) {
   for (std::uint32_t index = 0; index < kMaxWorkers; ++index) {
     const link::WorkerInfo worker = status.worker[index];
@@ -204,8 +215,7 @@ health::Trends::Sample sample_health(const Subsystems& subsystems) {
   sample["interface_down"] = facts_of::interfaces_down(subsystems).empty() ? 0 : 1;
   sample["address_missing"] = facts_of::missing_addresses(subsystems).empty() ? 0 : 1;
   sample["no_route"] = subsystems.forwarding.unreachable() == 0 ? 0 : 1;
-  sample["few_buffers"] =
-      link::read(status->tables.mbufs_free) * 20 < link::read(status->tables.mbufs) ? 1 : 0;
+  facts_of::sample_buffers(*status, sample);
   facts_of::for_each_port(subsystems, [&](const config::Port& port, std::uint16_t index) {
     facts_of::sample_port(*status, port, index, sample);
     if (const link::NicRegion* nics = subsystems.link.nics()) {

@@ -128,6 +128,13 @@ struct LogInfo {
   std::uint64_t waits_ns;  // for the line that is being written
 };
 
+// The pool of packet buffers that has the fewest free ones. Each NUMA node has a pool, and cannot
+// use another's. All zero in releases up to 0.6.0.
+struct ScarcestPool {
+  std::uint64_t mbufs;
+  std::uint64_t mbufs_free;
+};
+
 // What a member of a bond does. Only kActive carries frames.
 enum class BondState : std::uint8_t {
   kNone = 0,          // there is no such member
@@ -245,6 +252,7 @@ struct alignas(4096) StatusRegion {
   std::array<BondMemberInfo, kMaxPorts> bond_member;    // of all bonds, in no order, with gaps
   std::array<LocalPrograms, kMaxPorts> local_programs;  // by port
   LogInfo log;
+  ScarcestPool scarcest_pool;
 };
 static_assert(sizeof(StatusRegion) == 1'617'920);
 static_assert(std::is_trivially_copyable_v<StatusRegion>);

@@ -329,6 +329,12 @@ const std::vector<Cause>& all_causes() {
       {"table_full", "95 of 100", [](R& r) { r.facts.members = {"members", 95, 100}; }},
       {"table_filling", "90 of 100", [](R& r) { r.dataplane().mutable_tables()->set_routes(90); }},
       {"buffers_low", "of 1,000", [](R& r) { r.conditions["few_buffers"] = 1; }},
+      {"buffers_low", "only 3 of 500 are free on one NUMA node",
+       [](R& r) {
+         r.conditions["few_buffers"] = 1;
+         r.conditions["pool_mbufs"] = 500;
+         r.conditions["pool_mbufs_free"] = 3;
+       }},
       {"rules_not_in_use", "refused", [](R& r) { r.facts.rules_fault = "refused"; }},
       {"messages_dropped", "too large: 77 of 7,000", [](R& r) { r.rates["dropped/too_big"] = 11; }},
       {"messages_dropped", "no such id",
