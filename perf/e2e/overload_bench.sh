@@ -9,10 +9,11 @@
 #   --seconds S     duration of a trial; default: 1
 #   --size BYTES    of the frames; default: 106 without rules, and 512 with them
 #   --router DIR    take the router's daemons from this build directory, for example that of another version
+#   --no-discard    leave ports[].early-discard off, as a router before 0.7.0 requires
 #   --pages DIR     keep the page and the JSON report of each run there
 #
 # "offered" is the rate that was sent, as a multiple of the NDR. If it is below the load, the generator was too slow.
-settings=off,on runs=3 seconds=1 size='' other='' pages='' more=()
+settings=off,on runs=3 seconds=1 size='' other='' pages='' more=() discard=', early-discard: on'
 read_options() {
   while [ $# -gt 0 ]; do
     case $1 in
@@ -22,6 +23,7 @@ read_options() {
       --seconds) seconds=$2 && shift ;;
       --size) size=$2 && shift ;;
       --router) other=$(realpath "$2") && shift ;;
+      --no-discard) discard= ;;
       --pages) pages=$(realpath -m "$2") && shift ;;
       --help) sed -n '2,/^settings=/s/^# \{0,1\}//p' "$0" && exit ;;
       *) echo "unknown option $1; see --help" >&2 && exit 2 ;;
@@ -70,7 +72,7 @@ for rules in ${settings//,/ }; do
   bytes=${size:-$([ "$rules" = on ] && echo 512 || echo 106)}
   write_router r 'idle: poll' "manager-core: $first_core" 'memory-mb: 512' 'mbufs: 32768' <<YAML
 ports:
-  - {name: in, device: "net_vhost0,iface=$work/in-$rules.sock", addresses: [10.78.1.1/24]}
+  - {name: in, device: "net_vhost0,iface=$work/in-$rules.sock", addresses: [10.78.1.1/24]$discard}
   - {name: out, device: "net_vhost1,iface=$work/out-$rules.sock", addresses: [10.78.2.1/24]}
 tenants: [{id: 1, name: one}]
 $([ "$rules" = off ] || print_rules)
