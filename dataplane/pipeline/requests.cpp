@@ -87,6 +87,17 @@ bool pass_on(Lane& lane, link::Beat beat) noexcept {
   return !lane.desk.has_lost;
 }
 
+// Keeps the agent's lease from ending, at the cost of one report a second for a flood.
+void report_dropped(Lane& lane, const ForwardingState& state, const Envelope& envelope,
+                    std::uint64_t now_ns) noexcept {
+  if (state.settings.heartbeats.per_second == 0) return;
+  RequestDesk::Told& told = lane.desk.drops[link::beat_class(envelope.source)];
+  const auto second = static_cast<std::uint16_t>(now_ns / kNsPerSecond % UINT16_MAX + 1);
+  if (told.tenant == envelope.tenant.get() && told.second == second) return;
+  told = {.tenant = envelope.tenant.get(), .second = second};
+  pass_on(lane, link::dropped_beat(envelope.source, told.tenant));
+}
+
 link::Beat beat_of(const Lane& lane, const Burst& burst, unsigned i, const Message& message,
                    bool standby) noexcept {
   const Parsed parsed = lane.batch.parsed(i);
@@ -219,14 +230,17 @@ void turn_away(Lane& lane, const Burst& burst, unsigned i, const Message& messag
 
 }  // namespace
 
-void report_dropped(Lane& lane, const ForwardingState& state, const Envelope& envelope,
-                    std::uint64_t now_ns) noexcept {
-  if (state.settings.heartbeats.per_second == 0) return;
-  RequestDesk::Told& told = lane.desk.drops[link::beat_class(envelope.source)];
-  const auto second = static_cast<std::uint16_t>(now_ns / kNsPerSecond % UINT16_MAX + 1);
-  if (told.tenant == envelope.tenant.get() && told.second == second) return;
-  told = {.tenant = envelope.tenant.get(), .second = second};
-  pass_on(lane, link::dropped_beat(envelope.source, told.tenant));
+void excuse_discarded(Lane& lane, const ForwardingState& state, const Message& message,
+                      std::uint64_t now_ns) noexcept {
+  const Envelope& envelope = message.envelope;
+  const auto type = static_cast<MessageType>(envelope.type);
+  const TicketHolder holder{envelope.source, message.sender.address, message.sender.udp_port,
+                            envelope.tenant.get()};
+  const bool is_proven =
+      type == MessageType::kHeartbeat
+          ? read_ticket(lane.desk.ticket_key, holder, envelope.destination).has_value()
+          : type == MessageType::kRegister && is_of_its_tenant(*lane.config.tables, state, message);
+  if (is_proven) report_dropped(lane, state, envelope, now_ns);
 }
 
 void punt(Lane& lane, const Burst& burst, unsigned i, const Message& message) noexcept {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -24,7 +25,7 @@ constexpr std::uint32_t kControlRank = 2;  // ARP, LACP, neighbour discovery, he
 // Every buffer has room for these headers, so the length is checked last.
 const Envelope* find_envelope(const rte_mbuf& frame, std::uint16_t message_port) noexcept {
   constexpr std::uint8_t kIpv4WithoutOptions = 0x45;
-  constexpr std::uint16_t kFragmentOffset = 0x1fff;
+  constexpr std::uint16_t kOffsetBits = 0x1fff;
   const std::uint8_t* const start = frame_start(frame);
   const std::uint8_t* at = start + sizeof(EthernetHeader);
   std::uint16_t type = header_at<EthernetHeader>(start).type.get();
@@ -35,7 +36,7 @@ const Envelope* find_envelope(const rte_mbuf& frame, std::uint16_t message_port)
   if (type == kEtherTypeIpv4) {
     const auto& ip = header_at<Ipv4Header>(at);
     if (ip.version_and_length != kIpv4WithoutOptions || ip.protocol != kIpProtocolUdp ||
-        (ip.fragment.get() & kFragmentOffset) != 0) {
+        (ip.fragment.get() & kOffsetBits) != 0) {
       return nullptr;
     }
     at += sizeof(Ipv4Header);
@@ -107,19 +108,22 @@ class Admission {
     const FrameStart start(frame_start(frame), frame.data_len);
     const bool is_control = envelope != nullptr || start.finds_neighbours;
     if (take_place(party_of_source(start), is_control ? kControlRank : kKernelRank)) return true;
-    if (envelope != nullptr && (envelope->type == std::to_underlying(MessageType::kHeartbeat) ||
-                                envelope->type == std::to_underlying(MessageType::kRegister))) {
-      report_dropped(lane_, state_, *envelope, lane_.clock.ns(rte_rdtsc()));
-    }
+    if (const auto message = envelope != nullptr ? message_in(frame) : std::nullopt)
+      excuse_discarded(lane_, state_, *message, lane_.clock.ns(rte_rdtsc()));
     return false;
   }
 
   // A malformed message proves no tenant either.
   [[gnu::noinline]] bool is_forged(const rte_mbuf& frame) const noexcept {
+    const auto message = message_in(frame);
+    return !message || !is_of_its_tenant(*lane_.config.tables, state_, *message);
+  }
+
+  std::optional<Message> message_in(const rte_mbuf& frame) const noexcept {
     const FrameView view{frame_start(frame), frame.data_len, frame.nb_segs != 1};
     const Parsed parsed = parse(view, reception_of(state_, *lane_.config.ports, port_, 0));
-    return !parsed.has_envelope ||
-           !is_of_its_tenant(*lane_.config.tables, state_, read_message(view.data, parsed, port_));
+    if (!parsed.has_envelope) return std::nullopt;
+    return read_message(view.data, parsed, port_);
   }
 
   Lane& lane_;

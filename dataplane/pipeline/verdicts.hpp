@@ -42,10 +42,10 @@ void hold_unknown(Lane& lane, const Burst& burst, unsigned i) noexcept;
 void punt(Lane& lane, const Burst& burst, unsigned i, const Message& message) noexcept;
 void answer_echo(Lane& lane, const Burst& burst, unsigned i) noexcept;
 
-// Keeps the lease of an agent whose heartbeat or request was dropped from ending, at the cost of
-// one report a second for a flood.
-void report_dropped(Lane& lane, const ForwardingState& state, const Envelope& envelope,
-                    std::uint64_t now_ns) noexcept;
+// Keeps the sender's lease from ending if a message that never reached a batch would have renewed
+// it.
+void excuse_discarded(Lane& lane, const ForwardingState& state, const Message& message,
+                      std::uint64_t now_ns) noexcept;
 
 // Drops frame i of the batch, which is no valid message.
 void drop_frame(Lane& lane, const Burst& burst, unsigned i, const Parsed& parsed) noexcept;

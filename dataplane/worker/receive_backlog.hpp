@@ -22,11 +22,12 @@ namespace sluice::dataplane {
 class alignas(kCacheLineBytes) ReceiveBacklog {
  public:
   explicit ReceiveBacklog(std::uint32_t ring_frames)
-      : most_places_(2 * ring_frames + kSharedPlaces),
-        capacity_(most_places_),
+      : ring_frames_(ring_frames),
+        capacity_(most_places()),
         frames_(2 * (capacity_ + kMaxBurst) + 2 * kMargin) {}
 
-  std::uint32_t most_places() const noexcept { return most_places_; }
+  std::uint32_t ring_frames() const noexcept { return ring_frames_; }
+  std::uint32_t most_places() const noexcept { return 2 * ring_frames_ + kSharedPlaces; }
   std::uint32_t size() const noexcept { return end_ - first_; }
   bool empty() const noexcept { return end_ == first_; }
   QueueRoom room() noexcept { return {share_, capacity_ - size(), capacity_}; }
@@ -51,10 +52,13 @@ class alignas(kCacheLineBytes) ReceiveBacklog {
     first_ += n;
     // Only a fraction of the places that became free is withdrawn, so that the queue keeps moving.
     const std::uint32_t withdrawn = (std::min(std::exchange(refused_, 0), n) + 3) / 4;
-    capacity_ = empty() ? most_places_
-                        : std::max(capacity_ - withdrawn, std::min(most_places_, kLeastPlaces));
+    shrink_to(capacity_ - withdrawn);
+    if (empty()) capacity_ = most_places();
     return taken;
   }
+
+  // Makes the shares of the tenants count from now on, until the backlog is empty.
+  void start_refusing() noexcept { shrink_to(size() + kSharedPlaces / 2); }
 
  private:
   // The last places, in which the shares of the tenants count.
@@ -64,7 +68,11 @@ class alignas(kCacheLineBytes) ReceiveBacklog {
   // Unused entries at both ends, whose cache lines another worker's memory may share.
   static constexpr std::uint32_t kMargin = kCacheLineBytes / sizeof(void*);
 
-  std::uint32_t most_places_;
+  void shrink_to(std::uint32_t places) noexcept {
+    capacity_ = std::min(capacity_, std::max(places, kLeastPlaces));
+  }
+
+  std::uint32_t ring_frames_;
   std::uint32_t capacity_;
   std::uint32_t first_ = kMargin;
   std::uint32_t end_ = kMargin;

@@ -19,8 +19,10 @@ constexpr std::uint32_t kPausePerTrial = 16;
 constexpr std::uint64_t kLongWaitMs = 2;
 // Counting free buffers is slow, so it is done once for so many frames of a backlog.
 constexpr std::uint32_t kStockStep = 256;
-// Backlogs leave this fraction of the buffers to reception and the other queues.
-constexpr unsigned kBuffersToLeave = 4;
+// Fractions of a pool: with fewer free buffers, backlogs start to refuse frames, and then stop
+// growing at all.
+constexpr unsigned kScarceBuffers = 3;
+constexpr unsigned kBuffersToLeave = 8;
 
 }  // namespace
 
@@ -151,10 +153,17 @@ bool Receiver::read_into_backlog(Pipeline& pipeline, Queue& queue, std::uint64_t
   return false;
 }
 
-bool Receiver::may_grow(Queue& queue) const noexcept {
-  if (queue.backlog->size() < queue.stocked) return true;
-  const rte_mempool& pool = *queue.backlog->tail()[-1]->pool;
-  if (rte_mempool_avail_count(&pool) < pool.size / kBuffersToLeave) return false;
+// When buffers are scarce, frames stay in the ring as long as they may be a burst that fits there.
+bool Receiver::may_grow(Queue& queue) noexcept {
+  ReceiveBacklog& backlog = *queue.backlog;
+  if (backlog.size() < queue.stocked) return true;
+  const rte_mempool& pool = *backlog.tail()[-1]->pool;
+  const unsigned free = rte_mempool_avail_count(&pool);
+  if (free < pool.size / kScarceBuffers) {
+    if (backlog.size() + queue.unbroken <= backlog.ring_frames()) return false;
+    backlog.start_refusing();
+    if (free < pool.size / kBuffersToLeave) return false;
+  }
   queue.stocked += kStockStep;
   return true;
 }

@@ -71,7 +71,7 @@ class Receiver {
   void read_ahead(Pipeline& pipeline, std::uint64_t now_tsc) noexcept;
   bool read_into_backlog(Pipeline& pipeline, Queue& queue, std::uint64_t now_tsc,
                          std::uint64_t turn_tsc) noexcept;
-  bool may_grow(Queue& queue) const noexcept;
+  static bool may_grow(Queue& queue) noexcept;
   std::span<rte_mbuf*> take_from_backlog(Queue& queue) noexcept;
   bool process(Pipeline& pipeline, Queue& queue, std::span<rte_mbuf*> frames,
                std::uint64_t now_tsc) noexcept;

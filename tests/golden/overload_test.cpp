@@ -51,7 +51,7 @@ Packet heartbeat(const Host& from, std::uint16_t tenant) {
                   {id, World::host_address(from), World::agent_port(from), tenant},
                   {.until_s = kNowNs / kNsPerSecond + 3600, .generation = 1});
   Packet packet = World::message(from, ticket, 0);
-  packet.envelope = make_heartbeat(id, tenant, ticket, 17, UINT64_MAX);
+  packet.envelope = make_heartbeat(id, tenant, ticket, 17, 0);
   return packet;
 }
 
@@ -302,6 +302,20 @@ TEST_F(Overload, ADiscardedHeartbeatExcusesItsLease) {
   EXPECT_GT(excuses, 0U);
 }
 
+TEST_F(Overload, DiscardedRequestsOfStrangersExcuseNothing) {
+  start(kCostWithRules);
+  send(kNoisy, kNoisyTenant, 1);
+  Packet request = data(kSwitch, kTenant);
+  for (const MessageType type : {MessageType::kRegister, MessageType::kHeartbeat}) {
+    request.envelope.type = std::to_underlying(type);
+    nic->add(build(request), 1.5);
+  }
+  run(5 * kSecond);
+  drain();
+  EXPECT_GT(discarded(), 5000U);
+  EXPECT_EQ(excuses, 0U);
+}
+
 TEST_F(Overload, ABurstThatFitsIntoTheRingPassesWhole) {
   for (const std::uint32_t ring : {64U, 1024U, 2048U}) {
     context.served.clear();
@@ -370,6 +384,19 @@ TEST_F(Overload, BacklogsLeaveBuffersForReception) {
     ASSERT_LT(world.missing_buffers(), World::pool()->size * 7 / 8);
   }
   drain();
+}
+
+TEST_F(Overload, QueuesAreProtectedEvenIfTheirBacklogsExceedTheBuffers) {
+  start(kCostWithRules);
+  std::vector<const Flow*> quiet;
+  for (const std::uint16_t port : std::array<std::uint16_t, 2>{0, 2}) {
+    send({port, Family::kIpv4, 2}, kNoisyTenant, 1.5);
+    quiet.push_back(&send({port, Family::kIpv4, 1}, kTenant, 0.02));
+  }
+  run(30 * kSecond);
+  drain();
+  for (const Flow* flow : quiet)
+    EXPECT_EQ(flow->lost(), 0U);
 }
 
 TEST_F(Overload, AChangeOfPortsKeepsTheBacklogAndAStopForwardsIt) {
