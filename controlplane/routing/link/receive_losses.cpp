@@ -8,6 +8,9 @@
 namespace sluice::controlplane {
 namespace {
 
+// An occasional damaged frame on an idle port must not keep the dead agents of all ports.
+constexpr std::uint64_t kLeastLoss = 8;
+
 std::uint32_t workers_of(const link::StatusRegion& status) {
   return std::min<std::uint32_t>(status.workers, kMaxWorkers);
 }
@@ -43,11 +46,18 @@ ReceiveLosses::Period ReceiveLosses::read(const link::StatusRegion& status,
   const bool is_first = !std::exchange(has_read_, true) || !is_same;
   bool endangers = has_stalled_worker(status);
   std::uint64_t requests = punts_lost;
+  Share all;
   for (std::uint32_t port = 0; port < std::min<std::uint32_t>(status.ports, kMaxPorts); ++port) {
-    endangers = loses_much(status, nics, port) || endangers;
+    const Share share = read_port(status, nics, port);
+    all.unseen += share.unseen;
+    all.frames += share.frames;
+    // Trunks carry no heartbeats.
+    endangers |= status.port[port].role != link::PortRole::kTrunk && share.unseen >= kLeastLoss &&
+                 share.unseen > share.on_weakest_way / 2;
     requests += dropped_on_port(status, port, DropReason::kPuntLimited) +
                 dropped_on_port(status, port, DropReason::kPuntFull);
   }
+  endangers |= all.unseen > all.frames / 2;
   const Period period{.endangers_leases = endangers, .requests = requests_.growth(requests)};
   return is_first ? Period() : period;
 }
@@ -63,8 +73,8 @@ bool ReceiveLosses::has_stalled_worker(const link::StatusRegion& status) {
   return found;
 }
 
-bool ReceiveLosses::loses_much(const link::StatusRegion& status, const link::NicRegion* nics,
-                               std::uint32_t index) {
+ReceiveLosses::Share ReceiveLosses::read_port(const link::StatusRegion& status,
+                                              const link::NicRegion* nics, std::uint32_t index) {
   Port& port = ports_[index];
   const std::uint64_t unseen =
       port.unseen.growth(link::read(status.port[index].missed) +
@@ -74,10 +84,10 @@ bool ReceiveLosses::loses_much(const link::StatusRegion& status, const link::Nic
   std::uint64_t frames = 0;
   for (std::uint32_t i = 0; i < workers_of(status); ++i)
     frames += link::read(status.counters[i].port[index].frames);
-  const std::uint64_t average = port.frames.growth(frames) / queues;
+  frames = port.frames.growth(frames);
   const std::uint64_t received =
-      nics == nullptr ? average : frames_of_weakest_queue(port, nics->port[index], queues);
-  return unseen > received / ways_per_queue(status, index) / 2;
+      nics == nullptr ? frames / queues : frames_of_weakest_queue(port, nics->port[index], queues);
+  return {unseen, frames, received / ways_per_queue(status, index)};
 }
 
 // Drivers do not say which queue has overflowed, so the port's losses are blamed on the least busy

@@ -45,8 +45,14 @@ class ReceiveLosses {
     std::vector<Queue> queues;
   };
 
+  struct Share {
+    std::uint64_t unseen = 0;
+    std::uint64_t frames = 0;  // received on the whole port
+    std::uint64_t on_weakest_way = 0;
+  };
+
   bool has_stalled_worker(const link::StatusRegion& status);
-  bool loses_much(const link::StatusRegion& status, const link::NicRegion* nics,
+  Share read_port(const link::StatusRegion& status, const link::NicRegion* nics,
                   std::uint32_t index);
   static std::uint64_t frames_of_weakest_queue(Port& port, const link::NicPortInfo& now,
                                                std::uint32_t queues);

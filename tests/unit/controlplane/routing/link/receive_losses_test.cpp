@@ -67,6 +67,22 @@ TEST_F(LostFrames, ASmallLossBesideAQuietQueueIsHarmless) {
   EXPECT_FALSE(endangers());
 }
 
+TEST_F(LostFrames, ADamagedFrameOnAnIdlePortCountsOnlyOnAnIdleRouter) {
+  receive(0, 0, 1'000);
+  ++status->port[1].missed;
+  EXPECT_FALSE(endangers());
+  ++status->port[1].missed;
+  EXPECT_TRUE(endangers());
+}
+
+TEST_F(LostFrames, AnOverflowingTrunkLosesNoHeartbeats) {
+  status->port[1].role = link::PortRole::kTrunk;
+  receive(0, 0, 10'000);
+  receive(1, 0, 1'000, true);
+  status->port[1].missed += 1'000;
+  EXPECT_FALSE(endangers());
+}
+
 TEST_F(LostFrames, OtherMembersOfABondDoNotHideOne) {
   receive(0, 0, 4'000, true);
   status->port[0].missed += 1'000;
