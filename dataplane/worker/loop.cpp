@@ -79,7 +79,8 @@ void Worker::Loop::run(const std::atomic<bool>& stop) noexcept {
     busy_since_tsc_ = work != 0 ? now_tsc : 0;
     readers.quiescent(context_.index);
     const bool has_offer = offered_.load(std::memory_order_relaxed) != nullptr;
-    if ((++loops_ & (kHousekeepingLoops - 1)) == 0 || has_offer) housekeep(now_tsc);
+    if ((++loops_ & (kHousekeepingLoops - 1)) == 0 || now_tsc >= housekeeping_due_tsc_ || has_offer)
+      housekeep(now_tsc);
     if (work != 0) {
       polled_.idler->busy();
     } else if (polled_.idler->step(now_tsc) == Idler::Step::kSleep) {
@@ -154,6 +155,7 @@ void Worker::Loop::account(std::uint64_t now_tsc) noexcept {
 }
 
 void Worker::Loop::housekeep(std::uint64_t now_tsc) noexcept {
+  housekeeping_due_tsc_ = now_tsc + context_.tsc_hz / kLeastHousekeepings;
   link::add(counters_.bursts, polled_.receiver.take_bursts());
   take_ports(now_tsc);
   for (const BondQueue& bond : polled_.bonds)  // makes the driver send its marker responses

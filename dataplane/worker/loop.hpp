@@ -26,8 +26,10 @@ namespace sluice::dataplane {
 // On cache lines of its own, because the next object in memory may belong to another worker.
 class alignas(kCacheLineBytes) Worker::Loop {
  public:
-  // Housekeeping runs after this many loops, and after every sleep.
+  // Housekeeping runs after this many loops, and after every sleep. If loops are slow, it still
+  // runs this often per second, or the worker would appear to hang.
   static constexpr std::uint64_t kHousekeepingLoops = 1024;
+  static constexpr std::uint64_t kLeastHousekeepings = 16;
   // The number of final attempts, at shutdown, to send frames that still wait for a congested port.
   static constexpr unsigned kFinalDrains = 64;
   // The time between two wake-ups of the manager by a busy worker: about 0.2 ms.
@@ -83,6 +85,7 @@ class alignas(kCacheLineBytes) Worker::Loop {
   std::uint64_t woke_manager_tsc_ = 0;
 
   std::uint64_t loops_ = 0;
+  std::uint64_t housekeeping_due_tsc_ = 0;
   std::uint64_t busy_since_tsc_ = 0;  // start of the last loop; 0: it had no work
   std::uint64_t loops_published_ = 0;
   std::uint64_t busy_loops_ = 0;

@@ -28,6 +28,7 @@ constexpr unsigned kBuffersToLeave = 8;
 
 Receiver::Receiver(const WorkerContext& context, Clock clock)
     : clock_(clock),
+      tsc_hz_(context.tsc_hz),
       long_wait_(context.tsc_hz / 1000 * kLongWaitMs * context.burst),
       burst_(context.burst),
       full_burst_(std::min(burst_, kDriverBurst)) {
@@ -198,8 +199,12 @@ void Receiver::flush(Pipeline& pipeline, std::uint64_t now_tsc) noexcept {
   for (Queue& queue : queues_) {
     if (queue.mode != Mode::kDirect) queue.mode = Mode::kDraining;
     while (queue.mode != Mode::kDirect) {
-      if (const auto frames = take_from_backlog(queue); !frames.empty())
+      const auto frames = take_from_backlog(queue);
+      if (clock_() - now_tsc > tsc_hz_) {
+        pipeline.shut_out(frames.data(), static_cast<unsigned>(frames.size()), false);
+      } else if (!frames.empty()) {
         process(pipeline, queue, frames, now_tsc);
+      }
     }
   }
   pipeline.send_kept();

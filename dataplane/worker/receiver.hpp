@@ -36,7 +36,8 @@ class Receiver {
   unsigned poll(Pipeline& pipeline, std::uint64_t now_tsc) noexcept;
   // Takes over the backlogs of the queues that `before` has polled too.
   void inherit(Receiver& before) noexcept;
-  // Handles the frames in all backlogs, and receives no new ones.
+  // Handles the frames in all backlogs, and receives no new ones. The manager waits for this, so
+  // frames that remain after a second are dropped (kShutdown).
   void flush(Pipeline& pipeline, std::uint64_t now_tsc) noexcept;
 
   // These return what has accumulated since the last call: a bit for each worker that was given
@@ -78,6 +79,7 @@ class Receiver {
 
   std::vector<Queue> queues_;
   Clock clock_;
+  std::uint64_t tsc_hz_;
   std::uint64_t long_wait_;  // in cycles, times the size of a burst
   unsigned burst_;
   unsigned full_burst_;         // so many frames at once suggest that more are waiting

@@ -418,5 +418,16 @@ TEST_F(Overload, AChangeOfPortsKeepsTheBacklogAndAStopForwardsIt) {
   EXPECT_EQ(quiet.lost(), 0U);
 }
 
+TEST_F(Overload, AStopDoesNotWaitForALongBacklog) {
+  context.tsc_hz = kSecond / 10;
+  start(kCostWithRules);
+  send(kNoisy, kNoisyTenant, 3);
+  run(2 * kSecond);
+  const std::uint64_t before = BoundedNic::now();
+  receiver->flush(world.pipeline(), before);
+  EXPECT_LT(BoundedNic::now() - before, 2 * context.tsc_hz);
+  EXPECT_GT(world.worker_counters().port[0].dropped[std::to_underlying(DropReason::kShutdown)], 0U);
+}
+
 }  // namespace
 }  // namespace sluice::golden::overload_test
