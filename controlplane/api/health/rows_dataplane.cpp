@@ -208,7 +208,8 @@ constexpr Row kRows[] = {
      "raise dataplane.mbufs, then: systemctl restart sluice-dataplane", buffers_low},
     {"rules_not_in_use", Severity::kHarms, {"SluiceRulesNotInUse", "5m"},
      "The dataplane does not use the configured content rules",
-     "correct the rules, or: sluice dataplane replace", rules_not_in_use},
+     "correct the named rule, reinstall sluice-rules if it cannot run, or replace a dataplane that "
+     "is too old", rules_not_in_use},
     {"messages_dropped", Severity::kHarms, kMessagesDropped,
      "More than 1 % of the messages, and more than one a second, keep being dropped for one reason",
      "`sluice drops` shows the remedy for each reason", steady_drops<false>},

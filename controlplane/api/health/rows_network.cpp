@@ -282,6 +282,16 @@ void link_setting_refused(const Facts& facts, Found& found) {
   }
 }
 
+void kernel_flooded(const Facts& facts, Found& found) {
+  constexpr std::uint64_t kLeastPerSecond = 100;
+  for (const auto& port : ports_of(facts)) {
+    const Trend dropped = facts.recent[key_of("to_host_dropped", port.name())];
+    if (!dropped.keeps_growing() || dropped.growth < kLeastPerSecond * kTrendSeconds) continue;
+    found.add("port " + port.name(), fmt::format("{} for the kernel dropped in {} s",
+                                                 counted(dropped.growth, "frame"), kTrendSeconds));
+  }
+}
+
 void local_port_full(const Facts& facts, Found& found) {
   for (const Use& port : facts.local_ports) {
     if (!port.reaches(100)) continue;
@@ -431,6 +441,10 @@ constexpr Row kRows[] = {
      "A port runs without its configured speed, FEC or pause setting",
      "remove the setting from the port, or choose a value that the driver supports",
      link_setting_refused},
+    {"kernel_flooded", Severity::kNote, {},
+     "A port keeps receiving more frames for the kernel than the dataplane can pass on",
+     "find the sender with `sluice port capture`; its frames can delay ARP, BGP and BFD",
+     kernel_flooded},
     {"local_port_full", Severity::kHarms, {"SluiceLocalPortFull", "5m"},
      "A local port has reached its limit of attached programs",
      "give the port a larger network, for up to 64 programs, or add a local port", local_port_full},

@@ -96,7 +96,8 @@ std::string_view remedy_for(DropReason reason) noexcept {
     case DropReason::kRuleLimit:
       return "`sluice rule list` shows which rule matches; send less, or raise its rate and burst";
     case DropReason::kRulesLoading:
-      return "wait a few seconds; `sluice rule list` shows when the rules are in use";
+      return "wait a few seconds; `sluice rule list` shows when the rules are in use, or why they "
+             "are not";
     case DropReason::kReportLimited:
       return "no action is needed if the drops stop: agents resend their reports, and are told to "
              "send fewer";

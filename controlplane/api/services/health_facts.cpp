@@ -108,6 +108,8 @@ void sample_port(const link::StatusRegion& status, const config::Port& port, std
   };
   to["messages"] += sum([](const auto& of) -> auto& { return of.messages; });
   to[key_of("frames", port.name)] = sum([](const auto& of) -> auto& { return of.frames; });
+  to[key_of("to_host_dropped", port.name)] =
+      sum([](const auto& of) -> auto& { return of.to_host_dropped; });
   to[key_of("missed", port.name)] = link::read(status.port[index].missed);
   to[key_of("sent", port.name)] = sum([](const auto& of) -> auto& { return of.egress_frames; });
   to[key_of("queued", port.name)] = sum([](const auto& of) -> auto& { return of.egress_queued; });

@@ -176,6 +176,7 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { r.port().add_nics()->set_counters_age_ns(10 * kNsPerSecond); }},
       {"link_setting_refused", "fec: rs",
        [](R& r) { r.port().add_nics()->set_refused("fec: rs"); }},
+      {"kernel_flooded", "700 frames", [](R& r) { r.rates["to_host_dropped/agents"] = 100; }},
       {"local_port_full", "64 programs", [](R& r) { r.facts.local_ports[0].used = 64; }},
       {"address_missing", "10.0.0.1/24",
        [](R& r) {
