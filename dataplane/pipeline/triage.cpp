@@ -59,14 +59,15 @@ bool is_for_agents(const Envelope& envelope) noexcept {
 // Hands out the places of a queue to the frames of one burst.
 class Admission {
  public:
-  Admission(Lane& lane, std::uint16_t port, ClassShare& share, std::uint32_t free) noexcept
+  Admission(Lane& lane, std::uint16_t port, const QueueRoom& room, std::uint32_t free) noexcept
       : lane_(lane),
         // Pairs with the release store with which the applier published the object.
         state_(*lane.config.tables->forwarding.load(std::memory_order_acquire)),
         tenants_(*state_.tenants),
-        share_(share),
+        share_(room.share),
         free_(free),
-        port_(port) {}
+        port_(port),
+        is_frozen_(room.is_frozen) {}
 
   std::uint16_t message_port() const noexcept { return state_.message_port; }
 
@@ -95,6 +96,7 @@ class Admission {
 
   bool take_place(std::uint32_t party, std::uint32_t rank) noexcept {
     if (!has_room(party, rank)) return false;
+    if (is_frozen_) return true;
     share_.take(party, rank);
     --free_;
     return true;
@@ -132,6 +134,7 @@ class Admission {
   ClassShare& share_;
   std::uint32_t free_;
   std::uint16_t port_;
+  bool is_frozen_;
 };
 
 }  // namespace
@@ -158,13 +161,14 @@ bool is_urgent(const rte_mbuf& frame, std::uint16_t message_port) noexcept {
 Triaged triage(Lane& lane, std::uint16_t port, const QueueRoom& room, rte_mbuf** frames,
                unsigned n) noexcept {
   Triaged result;
-  if (!room.share.settle(room.free, room.capacity)) result.kept = std::min(n, room.free);
+  if (!room.is_frozen && !room.share.settle(room.free, room.capacity))
+    result.kept = std::min(n, room.free);
   if (result.kept == n) [[likely]]
     return result;
   const std::span rest(frames + result.kept, frames + n);
   for (const rte_mbuf* frame : rest)
     __builtin_prefetch(frame_start(*frame), 0, 3);
-  Admission admission(lane, port, room.share, room.free - result.kept);
+  Admission admission(lane, port, room, room.free - result.kept);
   std::array<rte_mbuf*, kMaxBurst> refused;  // NOLINT(*-member-init): filled as far as it is used
   unsigned refused_count = 0;
   for (rte_mbuf* frame : rest) {

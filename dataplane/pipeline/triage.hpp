@@ -23,6 +23,7 @@ struct QueueRoom {
   ClassShare& share;  // every frame that enters the queue must pass it
   std::uint32_t free;
   std::uint32_t capacity;
+  bool is_frozen = false;  // the shares are judged as they are, and admitted frames take no place
 };
 
 // Chooses the messages whose sender is looked up to verify the tenant that they name. Looking up

@@ -119,6 +119,8 @@ std::uint16_t BoundedNic::transmit(void* /*ring*/, rte_mbuf** frames, std::uint1
     if (!is_reply) ++the_nic->flows_.at(flow_before(end)).arrived;
   }
   rte_pktmbuf_free_bulk(frames, n);
+  if (the_nic->cold_ticks_ != 0 && the_nic->world_.missing_buffers() > 256)
+    the_nic->now_ += n * the_nic->cold_ticks_;
   the_nic->now_ += n * (kForwardTicks - the_nic->discard_ticks_);
   return n;
 }

@@ -43,6 +43,8 @@ class BoundedNic {
 
   static std::uint64_t now() noexcept;
   void pass(std::uint64_t ticks) { now_ += ticks; }
+  // Forwarding costs so much more while many buffers are in use, as they no longer fit in a cache.
+  void set_cold_ticks(std::uint64_t ticks) { cold_ticks_ = ticks; }
 
   // The reference stays valid. With a load of 0, frames arrive only through inject().
   Flow& add(Bytes frame, double load, std::uint16_t port = 0);
@@ -64,6 +66,7 @@ class BoundedNic {
   World& world_;
   std::uint32_t ring_frames_;
   std::uint64_t discard_ticks_;
+  std::uint64_t cold_ticks_ = 0;
   std::uint64_t now_;
   std::deque<Flow> flows_;
   std::priority_queue<Arrival, std::vector<Arrival>, std::greater<>> arrivals_;

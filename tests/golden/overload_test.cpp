@@ -341,6 +341,35 @@ TEST_F(Overload, NothingIsDiscardedJustBelowTheLimit) {
   EXPECT_EQ(steady.lost(), 0U);
 }
 
+TEST_F(Overload, ALongBacklogDoesNotSustainItself) {
+  for (const unsigned tenants : {1U, 3U, 20U}) {
+    context.served.clear();
+    start(kCostWithoutRules);
+    nic->set_cold_ticks(250);
+    for (std::uint8_t i = 0; i < tenants; ++i)
+      send({0, Family::kIpv4, static_cast<std::uint8_t>(2 + i)}, 10 + i, 0.9 / tenants);
+    const std::uint64_t at_start = discarded();
+    nic->pass(3000 * BoundedNic::kForwardTicks);
+    run(30 * kSecond);
+    const std::uint64_t after_stall = discarded();
+    EXPECT_GT(after_stall, at_start) << tenants;
+    run(30 * kSecond);
+    EXPECT_EQ(discarded(), after_stall) << tenants;
+    drain();
+  }
+}
+
+TEST_F(Overload, AMildOverloadSparesQuietTenantsAndHighClasses) {
+  start(kCostWithoutRules);
+  const Flow& flood = send(kNoisy, kNoisyTenant, 0.95);
+  const Flow& high = send(kNoisy, kNoisyTenant, 0.1, 7);
+  const Flow& quiet = send(kQuiet, kTenant, 0.15);
+  run(100 * kSecond);
+  drain();
+  EXPECT_GT(flood.lost(), 0U);
+  EXPECT_EQ(high.lost() + quiet.lost() + flood.missed, 0U);
+}
+
 TEST_F(Overload, CheapDiscardsLeaveMostOfTheGoodput) {
   start(kCostWithRules / 2);
   EXPECT_GT(goodput(send(kNoisy, kNoisyTenant, 3), 30 * kSecond), 0.85);

@@ -18,7 +18,7 @@ wait_for logged quiet listening
 start_send h1 flood 10.77.1.1 sink "${endless[@]}" --rate 10000
 check "the worker discards messages" wait_for is_discarding
 check "status names the port" wait_for prints 'port p1' problem worker_overloaded
-loops() { get '.dataplane.workers[0].loops' status || true; }
+loops() { get '.workers[0].loops' stats; }
 before=$(loops)
 sleep 1
 check "its few, slow loops count as progress" test "$(loops)" -gt "$before"
