@@ -538,6 +538,17 @@ groups:
           summary: '{{ $labels.instance }}, worker {{ $labels.worker }}, core {{ $labels.core }}: Other programs take
             more than 5 % of the core of a worker that polls'
           description: 'Run `sluice status` on the router. Remedy: `sluice doctor` says how to isolate the core.'
+      - alert: SluiceWorkerOverloaded
+        expr: 'max without (problem, level)
+          (max_over_time(sluice_health_problem_details{problem="worker_overloaded"}[1m])) > 0 or on (job, instance) max
+          without (problem, level) (max_over_time(sluice_health_problems{problem="worker_overloaded"}[1m])) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}, port {{ $labels.port }}, core {{ $labels.core }}: A worker keeps discarding
+            data because it cannot keep up with a port'
+          description: 'Run `sluice status` on the router. Remedy: add workers, or make content rules cheaper; `sluice
+            stats --watch` shows each worker''s load.'
       - alert: SluiceTableNearlyFull
         expr: 'max without (problem, level) (sluice_health_problem_details{problem=~"table_full|table_filling"}) > 0 or
           on (job, instance) max without (problem, level) (sluice_health_problems{problem=~"table_full|table_filling"})
@@ -561,7 +572,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: '{{ $labels.instance }}: The dataplane does not use the configured content rules'
-          description: 'Run `sluice status` on the router. Remedy: correct the rules, or: sluice dataplane replace.'
+          description: 'Run `sluice status` on the router. Remedy: correct the named rule, reinstall sluice-rules if it
+            cannot run, or replace a dataplane that is too old.'
       - alert: SluiceMessagesDropped
         expr: 'max without (problem, level)
           (max_over_time(sluice_health_problem_details{problem="messages_dropped"}[1m])) > 0 or on (job, instance) max

@@ -475,7 +475,7 @@ TEST(Table, EveryKeyHasHelpAndSensibleBounds) {
     }
   };
   for_each(kConfigKeys, [&](const auto& entry) { visit(visit, entry); });
-  EXPECT_EQ(keys, 171U);
+  EXPECT_EQ(keys, 172U);
 }
 
 }  // namespace
