@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # One tenant sends a slow worker more than it can forward. The worker discards that tenant's data and reports it, and
 # everything else passes. tests/golden/overload_test.cpp tests the exact shares in virtual time.
-# shellcheck source=tests/e2e/router.sh
+# shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/../router.sh"
 
 problem() { get "[.problems[]? | select(.name == \"$1\") | .check] | join(\" \")" status || true; }
