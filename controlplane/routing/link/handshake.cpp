@@ -163,9 +163,9 @@ Status send_offer(int socket, const link::ObjectId& segment, int file, link::Obj
   const auto code = errno == EAGAIN  ? ErrorCode::kExhausted
                     : errno == EBADF ? ErrorCode::kInvalidArgument
                                      : ErrorCode::kUnavailable;
-  return peer_error(
-      code, "cannot send a base segment (route table snapshot) to the dataplane: " + errno_text(),
-      code != ErrorCode::kInvalidArgument);
+  return peer_error(code,
+                    "cannot send a route image or content rules to the dataplane: " + errno_text(),
+                    code != ErrorCode::kInvalidArgument);
 }
 
 }  // namespace sluice::controlplane
