@@ -90,7 +90,8 @@ class alignas(kCacheLineBytes) ReceiveBacklog {
 
   void consider_purge(std::uint32_t taken, std::uint32_t refused) noexcept {
     period_.refused += refused;
-    if ((period_.taken += taken) < kPurgePeriod) return;
+    period_.taken += taken;
+    if (period_.taken < kPurgePeriod) return;
     const bool is_mild = period_.refused != 0 && period_.refused < period_.taken;
     // With fewer free places, the limit lies below what the busiest senders have.
     purge_free_ = is_mild && purge_free_ == 0 ? free() - free() / 4 : 0;

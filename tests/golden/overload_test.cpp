@@ -346,8 +346,9 @@ TEST_F(Overload, ALongBacklogDoesNotSustainItself) {
     context.served.clear();
     start(kCostWithoutRules);
     nic->set_cold_ticks(250);
-    for (std::uint8_t i = 0; i < tenants; ++i)
-      send({0, Family::kIpv4, static_cast<std::uint8_t>(2 + i)}, 10 + i, 0.9 / tenants);
+    for (unsigned i = 0; i < tenants; ++i)
+      send({0, Family::kIpv4, static_cast<std::uint8_t>(2 + i)}, static_cast<std::uint16_t>(10 + i),
+           0.9 / tenants);
     const std::uint64_t at_start = discarded();
     nic->pass(3000 * BoundedNic::kForwardTicks);
     run(30 * kSecond);
