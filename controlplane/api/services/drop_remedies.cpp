@@ -4,6 +4,7 @@
 
 namespace sluice::controlplane {
 
+// NOLINTNEXTLINE(readability-function-size): one switch lets the compiler find a missing reason
 std::string_view remedy_for(DropReason reason) noexcept {
   switch (reason) {
     case DropReason::kTruncated:

@@ -97,8 +97,8 @@ struct EgressToBond : ::testing::Test {
   }
   void use(unsigned active, std::uint32_t settle_us = 0) const {
     MemberSet set;
-    for (std::uint16_t id = 0; id < paths->bond_members(); ++id)
-      set.add(id, id, (active >> id & 1) != 0);
+    for (unsigned id = 0; id < paths->bond_members(); ++id)
+      set.add(id, static_cast<std::uint16_t>(id), (active >> id & 1) != 0);
     paths->set_members(set, settle_us);
   }
   void make_room(unsigned first, unsigned second, unsigned third = 0) {

@@ -4,7 +4,9 @@
 
 #include <gtest/gtest.h>
 #include <sys/resource.h>
+
 #include <unistd.h>
+#include <csignal>
 
 #include <bit>
 
@@ -140,13 +142,15 @@ TEST_F(RuleManagerTest, RulesAreCommittedWhenLoaded) {
 }
 
 TEST_F(RuleManagerTest, ASyncFailsIfTheRulesCannotBeWritten) {
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
   rlimit usual{};
-  ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &usual), 0);
-  const rlimit no_files{0, usual.rlim_max};
-  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &no_files), 0);
+  ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &usual), 0);
+  const rlimit no_bytes{0, usual.rlim_max};
+  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &no_bytes), 0);
   manager.set(with({drop("a")}));
   connect();
-  ASSERT_EQ(::setrlimit(RLIMIT_NOFILE, &usual), 0);
+  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &usual), 0);
+  EXPECT_EQ(std::signal(SIGXFSZ, handler), SIG_IGN);
   EXPECT_EQ(link.now, LinkState::kDisconnected);
   disconnect();
   connect();
