@@ -24,7 +24,6 @@
 #include "dataplane/io/interface_request.hpp"
 #include "dataplane/io/multicast_groups.hpp"
 #include "dataplane/io/partial_checksum.hpp"
-#include "dataplane/io/receive_ring.hpp"
 #include "dataplane/io/xdp_program.hpp"
 #include "sluice/route/limits.hpp"
 
@@ -212,7 +211,6 @@ Status OpenPort::configure() {
   info.max_rx_queues = std::min(info.max_rx_queues, device->max_queues);
   info.max_tx_queues = std::min(info.max_tx_queues, device->max_queues);
   const auto* software = device->driver;
-  discards_early = wants_early_discard(wanted, software);
   if (software != nullptr) {
     start_hint_ = software->start_hint;
     own_mac_ = software->neighbour_mac || (software->random_mac && !device->argument("mac"));

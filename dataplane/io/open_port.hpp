@@ -174,6 +174,7 @@ struct OpenPort {
   bool own_mac_ = false;            // not the driver's, but made from the names of router and port
   bool partial_checksums_ = false;  // see SoftwareDriver
   bool started_ = false;
+  bool driver_pauses_ = false;  // see wants_early_discard()
   bool has_repeated_plan_ = false;
   std::unique_ptr<LocalPort> local_;
   bool has_groups_ = false;  // the device may accept no other multicast frames

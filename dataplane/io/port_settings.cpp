@@ -106,6 +106,11 @@ Status OpenPort::equip(BondMember& member) const {
 }
 
 Status OpenPort::start_nics() {
+  // A NIC with several queues drops the frames for a full one, whatever its flow control.
+  rte_eth_fc_conf control{};
+  driver_pauses_ = plan.rx.rx_drop_en == 0 &&
+                   ::rte_eth_dev_flow_ctrl_get(device_ids().front(), &control) == 0 &&
+                   (control.mode == RTE_ETH_FC_TX_PAUSE || control.mode == RTE_ETH_FC_FULL);
   if (bond) {
     for (const auto& member : bond->members())
       if (auto ok = member ? equip(*member) : Status(); !ok) return ok;
@@ -155,7 +160,7 @@ Status OpenPort::change(const config::Port& next) {
   if (gate_ && !gate_->set_open(next.enabled))
     return fail(ErrorCode::kExhausted, "there is not enough memory to disable the port");
   if (peers_) peers_->set_mode(next.segmentation_offload);
-  discards_early = wants_early_discard(next, wish_.software);
+  discards_early = wants_early_discard(next, wish_.software, driver_pauses_);
   // The other settings are meant for the device that will replace a stand-in.
   if (first_device_ == stand_in(wanted.name)) return {};
   for (const auto& [device, position] : nics()) {

@@ -17,11 +17,12 @@ std::uint32_t number_argument(const config::Device& device, std::string_view key
 
 }  // namespace
 
-bool wants_early_discard(const config::Port& port,
-                         const config::SoftwareDriver* software) noexcept {
+bool wants_early_discard(const config::Port& port, const config::SoftwareDriver* software,
+                         bool driver_pauses) noexcept {
   if (port.early_discard != config::Offload::kAuto)
     return port.early_discard == config::Offload::kOn;
   if (software != nullptr) return software->overflows;
+  if (port.pause == config::Pause::kDefault) return !driver_pauses;
   return port.pause != config::Pause::kTx && port.pause != config::Pause::kOn;
 }
 

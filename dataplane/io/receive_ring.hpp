@@ -9,8 +9,10 @@
 
 namespace sluice::dataplane {
 
-// Applies ports[].early-discard. `software` is null for a NIC.
-bool wants_early_discard(const config::Port& port, const config::SoftwareDriver* software) noexcept;
+// Applies ports[].early-discard. `software` is null for a NIC. `driver_pauses`: with its default
+// flow control, the NIC sends pause frames when its receive queue is full.
+bool wants_early_discard(const config::Port& port, const config::SoftwareDriver* software,
+                         bool driver_pauses) noexcept;
 
 // Returns the number of frames that can wait for one receive queue of a port with so many
 // `devices`. `buffers` is the size of the port's pool.

@@ -13,11 +13,11 @@ using config::Pause;
 constexpr std::string_view kNic = "0000:03:00.0";
 
 bool discards(std::string_view device, Offload setting = Offload::kAuto,
-              Pause pause = Pause::kDefault) {
+              Pause pause = Pause::kDefault, bool driver_pauses = false) {
   config::Port port;
   port.early_discard = setting;
   port.pause = pause;
-  return wants_early_discard(port, config::parse_device(device).value().driver);
+  return wants_early_discard(port, config::parse_device(device).value().driver, driver_pauses);
 }
 
 std::uint32_t frames(std::string_view device, std::uint32_t devices = 1,
@@ -33,6 +33,12 @@ TEST(ReceiveRing, OnlyPortsThatWouldLoseFramesDiscardByDefault) {
   EXPECT_TRUE(discards(kNic, Offload::kAuto, Pause::kRx));
   EXPECT_FALSE(discards(kNic, Offload::kAuto, Pause::kTx));
   EXPECT_FALSE(discards(kNic, Offload::kAuto, Pause::kOn));
+}
+
+TEST(ReceiveRing, ALinkThatTheDriverKeepsLosslessStaysSo) {
+  EXPECT_FALSE(discards(kNic, Offload::kAuto, Pause::kDefault, true));
+  EXPECT_TRUE(discards(kNic, Offload::kAuto, Pause::kOff, true));
+  EXPECT_TRUE(discards(kNic, Offload::kOn, Pause::kDefault, true));
 }
 
 TEST(ReceiveRing, TheSettingOverridesTheDefault) {
