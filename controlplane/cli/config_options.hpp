@@ -6,6 +6,11 @@
 
 namespace sluice::cli {
 
+// For every command that adds or deletes something.
+inline constexpr Option kIdempotent{
+    "idempotent", "", Form::kFlag, Kind::kText,
+    "for scripts: succeed with \"nothing changed\" if the state already matches"};
+
 inline constexpr Parameter kSetKey[] = {
     {"KEY", Kind::kConfigKey,
      "a key such as ports.agents.mtu or tenants.research.rate; or one or more KEY=VALUE"},
