@@ -13,12 +13,16 @@ import stat
 import sys
 import pathlib
 
+import lint_older
+
 PRODUCT = r"(include|dataplane|controlplane|config)/"
 # The message path itself, where nothing may allocate, block, format or dispatch dynamically.
 FAST = r"(dataplane/pipeline/|include/sluice/(wire|hash|route)/)"
 # The folders with the data that workers read, which is created at startup.
 NEAR = r"dataplane/(pipeline|table|worker|obs)/"
 TESTS = r"tests/"
+# Where new constants are called kMax..., as a regex at the start of the path. "." means the whole tree.
+SAYS_MAX = r"include/sdk/core/"
 MAX_LINES = 600
 MAX_COLUMNS = 100  # C++; scripts and build files get a little more
 MAX_COLUMNS_ELSEWHERE = 120
@@ -65,7 +69,12 @@ RULES = [
     ("using-namespace", r".", r"$^",
      r"^using\s+namespace\s+(?!std::(literals|\w+_literals|literals::\w+)\s*;)",
      "no using-directive at file scope"),
+    # Only definitions are matched, because new files also use the constants of older files.
+    ("maximum", SAYS_MAX, r"$^", r"\bkMost\w*(?=\s*(=(?!=)|\{))", "call an upper limit kMax..."),
 ]
+# These rules leave the files of scripts/lint_older.list alone.
+ONLY_NEW_FILES = {"maximum"}
+OLDER_FILES = lint_older.older()
 RULES = [(rule, re.compile(where), re.compile(but), re.compile(what), why) for rule, where, but, what, why in RULES]
 UNFINISHED = re.compile(r"\b(TODO|FIXME|XXX|HACK)\b")
 ALLOW = re.compile(r"lint: allow ([a-z-]+): \S")
@@ -118,8 +127,9 @@ def excused(lines, index, rule):
 
 def check_cpp(name, text):
     lines = text.split("\n")
+    rules = [rule for rule in RULES if rule[0] not in ONLY_NEW_FILES or name not in OLDER_FILES]
     for index, line in enumerate(code_of(text).split("\n")):
-        for rule, where, but, what, why in RULES:
+        for rule, where, but, what, why in rules:
             if where.match(name) and not but.match(name) and what.search(line) and not excused(lines, index, rule):
                 yield index + 1, f"{rule}: '{what.search(line).group(0).strip()}': {why}"
     if name.endswith(".hpp"):
@@ -233,6 +243,10 @@ CASES = [
     ("tests/unit/a.cpp", "TEST(A, DISABLED_x) {}\n", "skip"),
     ("controlplane/api/a.cpp", "using namespace sluice;\n", "using-namespace"),
     ("controlplane/api/a.cpp", "using namespace std::chrono_literals;\n", None),
+    ("include/sdk/core/a.cpp", "constexpr int kMostRows = 1;\n", "maximum"),
+    ("include/sdk/core/a.cpp", "constexpr Size kMost{1};\n", "maximum"),
+    ("include/sdk/core/a.cpp", "bool b = older::kMostRows == kMaxRows;\n", None),
+    ("include/sdk/core/abi.cpp", "constexpr int kMostRows = 1;\n", None),
     ("dataplane/io/a.cpp", "volatile int x;  // lint: allow volatile: a device register\n", None),
     ("dataplane/io/a.cpp", "// lint: allow volatile: a device register\nvolatile int x;\n", None),
     ("dataplane/io/a.cpp", "volatile int x;  // lint: allow volatile\n", "volatile"),

@@ -179,7 +179,7 @@ Result<agent::Affected> Participant::outcome_of(agentlib::Selectors::OperationId
   std::optional<agentlib::Selectors::Outcome> outcome;
   // The session ends every job in time.
   const auto ok = wait_until(UINT64_MAX, [&] {
-    outcome = session_.selectors().take_outcome(job);
+    outcome = session_.selectors().pop_outcome(job);
     return outcome.has_value();
   });
   if (!ok) return fail(ok.error(), doing);
@@ -257,7 +257,7 @@ Result<std::size_t> Participant::send(std::span<agent::Outgoing> messages) {
   if (role_ == Role::kSends && must_seal()) return send_sealed(messages);
   auto sent = links_.try_send(session_.router(), messages);
   driver_.sent_raw(monotonic_ns());
-  if (!sent && sent.error().retryable()) driver_.take_error(session_.router(), monotonic_ns());
+  if (!sent && sent.error().retryable()) driver_.handle_error(session_.router(), monotonic_ns());
   return sent;
 }
 
@@ -379,7 +379,7 @@ Status Participant::step(std::uint64_t deadline_ns) {
       // Such as a payload that is too large for the path. A listener has none of its own.
       const bool is_final = !more.error().retryable() && links_.size() == 1;
       if (is_final && role_ != Role::kListens) return std::unexpected(more.error());
-      driver_.take_error(last_read_, now_ns);
+      driver_.handle_error(last_read_, now_ns);
       has_more_ = true;  // a socket reports its error before the datagrams that it holds
       continue;
     }
@@ -398,7 +398,7 @@ Status Participant::step(std::uint64_t deadline_ns) {
 
 void Participant::follow_routers(std::uint64_t now_ns) {
   finder_.look(driver_, now_ns);
-  const auto list = finder_.has_changes() ? finder_.take_list(session_, now_ns) : std::nullopt;
+  const auto list = finder_.has_changes() ? finder_.pop_list(session_, now_ns) : std::nullopt;
   if (!list) return;
   driver_.set_routers(*list, now_ns);
   if (auto ok = links_.set_routers(*list); !ok) driver_.warn(agentlib::failure_of(ok.error()));

@@ -192,7 +192,7 @@ std::optional<PubSubCalls::Reply> PubSubCalls::take_reply(const Operation& opera
       // The remaining records were reported as failed, and would arrive behind the client's next
       // ones.
       if (operation.is_final) publisher.close(pool.clock().now_ns());
-      return std::to_string(publisher.take_unconfirmed());
+      return std::to_string(publisher.pop_unconfirmed());
     }
     if (pool.clock().now_ns() < operation.deadline_ns) return std::nullopt;
     return std::unexpected(failure_from(agentlib::flush_timeout()));
@@ -205,7 +205,7 @@ std::optional<PubSubCalls::Reply> PubSubCalls::take_reply(const Operation& opera
     }
     return recipients_json(*operation.publication);
   }
-  const auto outcome = agent_.session().selectors().take_outcome(operation.id);
+  const auto outcome = agent_.session().selectors().pop_outcome(operation.id);
   if (!outcome) return std::nullopt;
   if (!*outcome) return std::unexpected(failure_from(agentlib::failure_of(outcome->error())));
   if (operation.mode == Mode::kAffected)

@@ -92,8 +92,8 @@ Result guarded(sluice_error* error, Result failed, const Action& action) noexcep
 // Newer programs have a longer one, which is an error if they set fields that this library lacks.
 template <class T>
 std::optional<T> whole(const T* given, std::string_view name, sluice_error* error) {
-  constexpr std::size_t kMost = 4096;
-  if (given == nullptr || given->size < sizeof given->size || given->size > kMost) {
+  constexpr std::size_t kMax = 4096;
+  if (given == nullptr || given->size < sizeof given->size || given->size > kMax) {
     tell(error, SLUICE_INVALID,
          std::string(name) + ".size must be sizeof(sluice_" + std::string(name) + ")");
     return std::nullopt;

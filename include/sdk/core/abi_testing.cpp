@@ -51,13 +51,13 @@ class TestRequester final : public sluice_test_reply, public RequestOwner {
     const std::lock_guard guard(mutex_);
     if (has_ended_) return ReplyOutcome::kNobodyWaits;
     has_ended_ = (flags & (SLUICE_PART | SLUICE_LAST | SLUICE_REFUSE)) != SLUICE_PART;
-    const std::string_view piece(reinterpret_cast<const char*>(data.data()), data.size());
+    const std::string_view chunk(reinterpret_cast<const char*>(data.data()), data.size());
     if ((flags & SLUICE_REFUSE) != 0) {
       code = its_code;
-      error = refusal_.assign(piece).c_str();
+      error = refusal_.assign(chunk).c_str();
       return ReplyOutcome::kTaken;
     }
-    if (!has_ended_ || !piece.empty()) keep(piece);
+    if (!has_ended_ || !chunk.empty()) keep(chunk);
     if (has_ended_) error = nullptr;
     return ReplyOutcome::kTaken;
   }
@@ -76,16 +76,16 @@ class TestRequester final : public sluice_test_reply, public RequestOwner {
   bool is_awaited(std::uint64_t) noexcept override { return true; }
 
  private:
-  void keep(std::string_view piece) {
-    auto& [part, bytes] = pieces_.emplace_back();
-    bytes = piece;
+  void keep(std::string_view chunk) {
+    auto& [part, bytes] = chunks_.emplace_back();
+    bytes = chunk;
     part.data = bytes.c_str();
-    part.size = piece.size();
+    part.size = chunk.size();
     part.part = static_cast<std::uint32_t>(count);
     pointers_.push_back(&part);
     parts = pointers_.data();
     count = pointers_.size();
-    text = joined_.append(piece).c_str();
+    text = joined_.append(chunk).c_str();
     size = joined_.size();
   }
 
@@ -93,7 +93,7 @@ class TestRequester final : public sluice_test_reply, public RequestOwner {
   std::mutex mutex_;
   std::deque<MessagePtr> unread_;  // the request's further parts
   std::uint32_t added_ = 0;
-  std::deque<std::pair<Message, std::string>> pieces_;  // of the reply; they never move
+  std::deque<std::pair<Message, std::string>> chunks_;  // of the reply; they never move
   std::vector<const sluice_message*> pointers_;
   std::string joined_;
   std::string refusal_;

@@ -41,7 +41,7 @@ void CallReporter::set_interval(std::uint64_t interval_ms) {
   wait_ns_ = interval_s_ * kNsPerMs * (800 + (random_.next() >> 32) % 400);
 }
 
-bool CallReporter::take_answer(const Envelope& envelope, std::uint64_t now_ns) {
+bool CallReporter::handle_answer(const Envelope& envelope, std::uint64_t now_ns) {
   const HeartbeatReply reply = read_heartbeat_reply(envelope);
   const bool is_reported = reply.state == HeartbeatState::kReported;
   if (tries_ == 0 || envelope.sequence.get() != sequence_) return is_reported;
@@ -98,9 +98,9 @@ std::string CallReporter::current_datagram(std::uint32_t datagram_bytes, std::ui
 std::optional<std::string> CallReporter::next(std::uint32_t datagram_bytes,
                                               std::uint64_t round_trip_ns, std::uint64_t now_ns) {
   // After two minutes or more. The path may be too narrow for it, and later ones must get a chance.
-  constexpr std::uint32_t kMostTries = 30;
+  constexpr std::uint32_t kMaxTries = 30;
   if (now_ns < next_ns()) return std::nullopt;
-  if (tries_ >= kMostTries) pop_report(now_ns);
+  if (tries_ >= kMaxTries) pop_report(now_ns);
   if (waiting_.empty()) write(datagram_bytes, now_ns);
   if (waiting_.empty()) return std::nullopt;
   const std::uint64_t usual_ns =
@@ -118,8 +118,8 @@ bool CallReporter::finish(std::uint64_t round_trip_ns, std::uint64_t now_ns) {
   return now_ns < finish_ns_ && next_ns() != kNever;
 }
 
-std::vector<std::string> CallReporter::take_rest(std::uint32_t datagram_bytes,
-                                                 std::uint64_t now_ns) {
+std::vector<std::string> CallReporter::pop_rest(std::uint32_t datagram_bytes,
+                                                std::uint64_t now_ns) {
   std::vector<std::string> datagrams;
   if (!ticket_) return datagrams;
   finish_ns_ = 0;

@@ -25,7 +25,7 @@ class CallReporter {
   void follow(std::uint64_t now_ns);
   // Handles a heartbeat reply. A confirmation ends the current report and sets the interval, and a
   // rejected ticket renews the registration. Returns false if the reply does not concern a report.
-  bool take_answer(const Envelope& envelope, std::uint64_t now_ns);
+  bool handle_answer(const Envelope& envelope, std::uint64_t now_ns);
 
   std::uint64_t next_ns() const noexcept {
     if (!ticket_) return kNever;
@@ -46,7 +46,7 @@ class CallReporter {
   // confirmation is worth waiting for.
   bool finish(std::uint64_t round_trip_ns, std::uint64_t now_ns);
   // Returns the datagrams for all that is not confirmed, and forgets it.
-  std::vector<std::string> take_rest(std::uint32_t datagram_bytes, std::uint64_t now_ns);
+  std::vector<std::string> pop_rest(std::uint32_t datagram_bytes, std::uint64_t now_ns);
 
  private:
   // The pause between the tries of a report doubles at most this often.

@@ -182,13 +182,13 @@ void Driver::report_calls(std::uint64_t now_ns) {
 
 void Driver::unregister(std::uint64_t now_ns) {
   send_held_posts();
-  for (std::string& report : reporter_.take_rest(engine_.options().datagram_bytes, now_ns))
+  for (std::string& report : reporter_.pop_rest(engine_.options().datagram_bytes, now_ns))
     send_request({session_.router(), std::move(report)});
   for (const auto& request : session_.unregister(time_at(now_ns)))
     send_request(request);
 }
 
-void Driver::take_error(std::size_t router, std::uint64_t now_ns) {
+void Driver::handle_error(std::size_t router, std::uint64_t now_ns) {
   if (router == router_) session_.suspect(now_ns);
 }
 
@@ -218,7 +218,7 @@ void Driver::advance(std::uint64_t now_ns) {
   if (session_.has_left())
     engine_.drain(now_ns + 20 * kNsPerMs + session_.cluster_round_trip_ns(), now_ns);
   channels_.advance(now_ns);
-  if (const std::uint64_t gaps = session_.selectors().take_gaps())
+  if (const std::uint64_t gaps = session_.selectors().pop_gaps())
     engine_.tally().lose(Counter::kSubscriptionGaps, gaps);
   engine_.advance(now_ns);
   measure_load(now_ns);
@@ -231,16 +231,16 @@ void Driver::advance(std::uint64_t now_ns) {
 }
 
 void Driver::send(std::uint64_t now_ns) {
-  constexpr std::size_t kMost = Network::kMostDatagrams;
+  constexpr std::size_t kMax = Network::kMaxDatagrams;
   if (!unresolved_.empty()) resolve_calls(now_ns);
   if (publisher_) has_answer_ |= publisher_->advance(now_ns);
   if (now_ns >= lookups_due_ns_) repeat_lookups(now_ns);
   send_requests(now_ns);
   if (!held_posts_.empty() && !session_.is_switching()) send_held_posts();
   if (sealer_) sealer_->follow(now_ns);
-  for (std::size_t count = kMost; count == kMost;) {
+  for (std::size_t count = kMax; count == kMax;) {
     bool expects = false;
-    for (count = 0; count < kMost;) {
+    for (count = 0; count < kMax;) {
       // It grows by need, because a gateway has thousands of quiet agents.
       if (count == datagrams_.size()) datagrams_.resize(2 * count);
       if (!engine_.output(datagrams_[count], now_ns)) break;
@@ -252,7 +252,7 @@ void Driver::send(std::uint64_t now_ns) {
     if (count == 0) break;
     const auto sent = network_.send(router_, std::span(datagrams_).first(count));
     if (sent) continue;
-    // Unsent datagrams are resent later, in smaller pieces if the interface has another MTU.
+    // Unsent datagrams are resent later, in smaller fragments if the interface has another MTU.
     const std::uint32_t most = network_.datagram_bytes(router_);
     engine_.options().datagram_bytes = std::min(engine_.options().datagram_bytes, most);
     forget_terms();
@@ -298,7 +298,7 @@ std::optional<Bytes> Driver::decrypt(Bytes datagram, std::uint64_t now_ns) {
   return datagram;
 }
 
-void Driver::take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
+void Driver::handle_data(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   constexpr std::uint64_t kRepeatNs = 50 * kNsPerMs;
   // A standby router delivers messages only if it considers the first router to be down.
   if (router != router_) routers_[router_].watch.suspect(now_ns);
@@ -319,13 +319,13 @@ void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
   silence_ = {};
   if (router == router_) engine_.router().is_silent = false;
   if (datagram.size() >= kEnvelopeBytes && datagram[offsetof(Envelope, type)] == std::byte{0})
-    return take_data(router, datagram, now_ns);
+    return handle_data(router, datagram, now_ns);
   if (engine_.input(datagram, now_ns) && router != router_) routers_[router_].watch.suspect(now_ns);
   const auto in = parse(datagram);
   if (!in || is_for_another(in->envelope, engine_.options().self)) return;
   const auto type = static_cast<MessageType>(in->envelope.type);
-  if (type == MessageType::kHeartbeatReply && reporter_.take_answer(in->envelope, now_ns)) return;
-  if (type == MessageType::kResolveReply && take_lookup_reply(*in)) return;
+  if (type == MessageType::kHeartbeatReply && reporter_.handle_answer(in->envelope, now_ns)) return;
+  if (type == MessageType::kResolveReply && handle_lookup_reply(*in)) return;
   // The standby sends a reminder when the first router has lost its path to this agent.
   if (type == MessageType::kHeartbeatReply && in->envelope.sequence.get() == 0 && router != router_)
     routers_[router_].watch.expect(now_ns);
@@ -427,7 +427,7 @@ void Driver::measure_round_trip(std::size_t index, const Envelope& answer, std::
   } else if (type == MessageType::kEchoReply && answer.source == router.id) {
     const std::uint64_t sent_ns = answer.routing_key.get();
     if (sent_ns < now_ns) router.watch.measured(now_ns - sent_ns);
-    if (index == router_ && sent_ns <= now_ns) take_terms(answer.sequence.get(), sent_ns);
+    if (index == router_ && sent_ns <= now_ns) handle_terms(answer.sequence.get(), sent_ns);
   }
   engine_.router().round_trip_ns = routers_[router_].watch.round_trip_ns();
 }
@@ -437,7 +437,7 @@ std::uint64_t Driver::terms_due_ns() const noexcept {
   return due_ns < engine_.needs_terms_until_ns() ? due_ns : kNever;
 }
 
-void Driver::take_terms(std::uint32_t given, std::uint64_t asked_ns) {
+void Driver::handle_terms(std::uint32_t given, std::uint64_t asked_ns) {
   constexpr std::uint32_t kHeaderBytes = 48;
   const auto until_ns = [&](std::uint32_t needed) {
     return (given & needed) == needed ? asked_ns + kTermsNs : 0;
@@ -455,7 +455,7 @@ void Driver::take_terms(std::uint32_t given, std::uint64_t asked_ns) {
 // The way to the router is new, or may have changed.
 void Driver::forget_terms() {
   interface_bytes_ = network_.interface_bytes(router_);
-  take_terms(0, 0);
+  handle_terms(0, 0);
   mtu_questions_ =
       interface_bytes_ > std::max(engine_.options().datagram_bytes, PathSize::kUsualMtu) ? 3 : 0;
 }

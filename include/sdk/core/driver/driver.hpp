@@ -93,7 +93,7 @@ class Driver {
   std::optional<Failure> why_unregistered() const;
   // Returns whether waiting threads should be woken: since the last call, a router has answered a
   // request, or a publication or an operation on selectors has ended.
-  bool take_answered() noexcept {
+  bool pop_answered() noexcept {
     return std::exchange(has_answer_, false) || session_.selectors().has_outcomes();
   }
 
@@ -102,7 +102,7 @@ class Driver {
   void take(std::size_t router, Bytes datagram, std::uint64_t now_ns);
   // Call this when receiving from a router fails, for example because nobody listens there. If it
   // is the first router, the session checks it with a registration.
-  void take_error(std::size_t router, std::uint64_t now_ns);
+  void handle_error(std::size_t router, std::uint64_t now_ns);
   // Stores the address of a router on this host that has become reachable, and registers again. If
   // it is the first router, also resends all unacknowledged messages.
   void attached(std::size_t router, const Endpoint& address, std::uint64_t now_ns);
@@ -165,7 +165,7 @@ class Driver {
   std::optional<Bytes> decrypt(Bytes datagram, std::uint64_t now_ns);
   // Decrypts another agent's datagram and passes it to the engine, unless a move has duplicated it.
   // Resends messages whose key was refused. Suspects the first router if another one delivered it.
-  void take_data(std::size_t router, Bytes datagram, std::uint64_t now_ns);
+  void handle_data(std::size_t router, Bytes datagram, std::uint64_t now_ns);
   // Encrypts the element of `datagrams_` with this index. Returns false if it must not be sent.
   bool seal(std::size_t index, std::uint64_t now_ns);
   // Asks the session for the ids of the expressions in `unresolved_`, and passes each answer to the
@@ -177,7 +177,7 @@ class Driver {
   void repeat_lookups(std::uint64_t now_ns);
   // Returns whether the reply belongs to an open lookup. Ends that lookup and calls its `on_reply`,
   // unless the reply is malformed or a temporary refusal.
-  bool take_lookup_reply(const Received& in);
+  bool handle_lookup_reply(const Received& in);
   // Sends all held posts through the first router, and ignores errors.
   void send_held_posts();
   // Sends the session's due requests, counts them in `silence_`, and repeats the load report. After
@@ -200,7 +200,7 @@ class Driver {
   void send_echo(std::size_t router, std::uint64_t now_ns);
   // Applies the router's terms (sluice/wire/terms.hpp) to the engine: the size of jumbo frames, and
   // whether messages may be batched, which holds for 100 ms from `asked_ns`.
-  void take_terms(std::uint32_t given, std::uint64_t asked_ns);
+  void handle_terms(std::uint32_t given, std::uint64_t asked_ns);
   // Discards the terms after a change of the path, reads the interface's MTU again, and plans to
   // ask for jumbo frames if it allows them.
   void forget_terms();
@@ -257,7 +257,7 @@ class Driver {
   bool is_registered_ = false;
   // The agent has been registered at least once.
   bool was_registered_ = false;
-  // See take_answered().
+  // See pop_answered().
   bool has_answer_ = false;
   // The program has been told of a permanent refusal.
   bool is_refused_for_good_ = false;

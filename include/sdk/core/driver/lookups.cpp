@@ -30,7 +30,7 @@ void Driver::repeat_lookups(std::uint64_t now_ns) {
 }
 
 // Returns whether the reply belongs to a lookup.
-bool Driver::take_lookup_reply(const Received& in) {
+bool Driver::handle_lookup_reply(const Received& in) {
   const auto open = lookups_.find(in.envelope.sequence.get());
   if (open == lookups_.end()) return false;
   const std::string_view payload(reinterpret_cast<const char*>(in.payload.data()),

@@ -17,7 +17,7 @@ namespace sluice::agentlib {
 class Network {
  public:
   // One call of send() passes at most this many datagrams.
-  static constexpr std::size_t kMostDatagrams = 128;
+  static constexpr std::size_t kMaxDatagrams = 128;
 
   // Sends the datagrams in order. They can be lost, also without an error.
   virtual Status send(std::size_t router, std::span<const Datagram> datagrams) = 0;

@@ -59,9 +59,9 @@ std::optional<Failure> Driver::why_unregistered() const {
 }
 
 void Driver::warn(Failure warning) {
-  constexpr std::size_t kMost = 8;  // for a program that fetches no events
+  constexpr std::size_t kMax = 8;  // for a program that fetches no events
   if (!engine_.options().warns) return;
-  if (warnings_.size() == kMost) warnings_.erase(warnings_.begin());
+  if (warnings_.size() == kMax) warnings_.erase(warnings_.begin());
   warning.text = without_secrets(std::move(warning.text));
   warnings_.push_back(std::move(warning));
 }
@@ -69,7 +69,7 @@ void Driver::warn(Failure warning) {
 // Call this only after the first registration, which would put its own event in the warning's
 // place.
 void Driver::emit_warning() {
-  if (const auto problem = session_.selectors().take_problem()) {
+  if (const auto problem = session_.selectors().pop_problem()) {
     Failure warning = failure_of(*problem);
     warning.text.insert(0, "this agent's selectors are not in effect: ");
     warn(std::move(warning));

@@ -47,7 +47,7 @@ void Sealer::look(std::uint64_t now_ns) {
   if (file_.has_changed()) {
     if (auto ok = load_keys(file_.path()); !ok) file_.set_problem(ok.error().message());
   }
-  if (const auto problem = file_.take_problem())
+  if (const auto problem = file_.pop_problem())
     warning_ = "the agent keeps its earlier payload keys: " + *problem;
 }
 

@@ -8,7 +8,7 @@
 
 namespace sluice::agentlib {
 
-bool Demultiplexer::take_datagram(Bytes datagram, std::uint64_t now_ns) {
+bool Demultiplexer::handle_datagram(Bytes datagram, std::uint64_t now_ns) {
   const auto in = parse(datagram);
   if (!in) {
     ++tally_.protocol().malformed;
@@ -21,26 +21,26 @@ bool Demultiplexer::take_datagram(Bytes datagram, std::uint64_t now_ns) {
   switch (static_cast<MessageType>(in->envelope.type)) {
     case MessageType::kData:
       if (!has_frame(*in)) {
-        server_.posts().take_post(*in);
+        server_.posts().handle_post(*in);
       } else if (is_mirrored(in->envelope)) {
-        server_.posts().take_mirrored(*in);
+        server_.posts().handle_mirrored(*in);
       } else {
-        take_frames(*in, now_ns);
+        handle_frames(*in, now_ns);
       }
       return true;
     case MessageType::kNotice:
-      take_notice(*in, now_ns);
+      handle_notice(*in, now_ns);
       return true;
     case MessageType::kEchoReply:
-      take_echo_reply(in->envelope, now_ns);
+      handle_echo_reply(in->envelope, now_ns);
       return true;
     default:
       return false;
   }
 }
 
-// A piece with more bytes than its message has the next frame behind these.
-void Demultiplexer::take_frames(Received in, std::uint64_t now_ns) {
+// A fragment with more bytes than its message has the next frame behind these.
+void Demultiplexer::handle_frames(Received in, std::uint64_t now_ns) {
   for (std::uint32_t followers = 0;; ++followers) {
     const Bytes all = in.payload;
     const auto frame = load<Frame>(all.data());
@@ -48,10 +48,10 @@ void Demultiplexer::take_frames(Received in, std::uint64_t now_ns) {
     if (frame.kind() != FrameKind::kPiece || own >= all.size() ||
         followers == FrameWriter::kMaxFollowers || !has_frame({in.envelope, all.subspan(own)}) ||
         load<Frame>(all.data() + own).kind() != FrameKind::kPiece) {
-      return take_frame(in, now_ns);
+      return handle_frame(in, now_ns);
     }
     in.payload = all.first(own);
-    take_frame(in, now_ns);
+    handle_frame(in, now_ns);
     in.payload = all.subspan(own);
   }
 }
@@ -82,7 +82,7 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope,
     peer = transport_.admit_sender(in.envelope, frame, rules_for(in.envelope, frame), now_ns);
     if (peer == nullptr) return nullptr;
     if (peer->set_incarnation(frame.incarnation.get()))
-      lifecycle_.take_restart(*peer, frame, now_ns);
+      lifecycle_.handle_restart(*peer, frame, now_ns);
   }
   peer->note_frame(in.caller, now_ns);
   const std::uint64_t own = inputs_.options.incarnation;
@@ -95,20 +95,20 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope,
   return nullptr;
 }
 
-[[gnu::always_inline]] inline void Demultiplexer::take_acknowledgement(Peer& peer,
-                                                                       const Received& in,
-                                                                       const Frame& frame,
-                                                                       std::uint64_t now_ns) {
+[[gnu::always_inline]] inline void Demultiplexer::handle_acknowledgement(Peer& peer,
+                                                                         const Received& in,
+                                                                         const Frame& frame,
+                                                                         std::uint64_t now_ns) {
   if (frame.kind() == FrameKind::kAck) CallerSide::note_queue(peer, frame);
-  PeerTransport::take_acknowledgement(peer, in.envelope, frame, now_ns, arrived_);
+  PeerTransport::handle_acknowledgement(peer, in.envelope, frame, now_ns, arrived_);
   std::uint64_t first_cancelled = UINT64_MAX;
   for (const auto& message : arrived_) {
     if (message->kind == FrameKind::kCancel) {
       first_cancelled = std::min(first_cancelled, message->transfer);
     } else if ((message->flags & frame_flag::kReply) == 0) {
-      caller_.calls().take_arrived(peer, *message, frame, now_ns);
+      caller_.calls().handle_arrived(peer, *message, frame, now_ns);
     } else if ((message->flags & frame_flag::kPart) != 0) {
-      server_.requests().take_arrived_chunk(peer, *message);
+      server_.requests().handle_arrived_chunk(peer, *message);
     }
   }
   arrived_.clear();
@@ -116,8 +116,8 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope,
     confirm_released_records(caller_.calls(), peer, first_cancelled);
 }
 
-void Demultiplexer::take_piece(Peer& peer, const Received& in, const Frame& frame,
-                               std::uint64_t now_ns) {
+void Demultiplexer::handle_fragment(Peer& peer, const Received& in, const Frame& frame,
+                                    std::uint64_t now_ns) {
   const bool has_records = frame.flags == frame_flag::kRecords;
   const bool is_reply = (frame.flags & frame_flag::kReply) != 0;
   const bool is_part = (frame.flags & frame_flag::kPart) != 0 && !has_records;
@@ -128,46 +128,46 @@ void Demultiplexer::take_piece(Peer& peer, const Received& in, const Frame& fram
     ++tally_.protocol().malformed;
     return;
   }
-  if (is_reply) return caller_.replies().take_piece(peer, in, frame, now_ns);
-  if (is_part) return server_.streams().take_piece(peer, in, frame, now_ns);
-  if (has_records) return server_.records().take_piece(peer, in, frame, now_ns);
+  if (is_reply) return caller_.replies().handle_fragment(peer, in, frame, now_ns);
+  if (is_part) return server_.streams().handle_fragment(peer, in, frame, now_ns);
+  if (has_records) return server_.records().handle_fragment(peer, in, frame, now_ns);
   if (frame.flags == frame_flag::kSingleRecord)
-    return server_.records().take_single(peer, in, frame, now_ns);
-  server_.messages().take_piece(peer, in, frame, now_ns);
+    return server_.records().handle_single(peer, in, frame, now_ns);
+  server_.messages().handle_fragment(peer, in, frame, now_ns);
 }
 
-void Demultiplexer::take_frame(const Received& in, std::uint64_t now_ns) {
+void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
   const auto frame = load<Frame>(in.payload.data());
   Peer* peer = identify_sender(in, frame, now_ns);
   if (peer == nullptr) return;
-  transport_.take_features(*peer, frame);
+  transport_.handle_features(*peer, frame);
   const std::uint64_t oldest = peer->sender().oldest_transfer();
   if (frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation))
-    take_acknowledgement(*peer, in, frame, now_ns);
+    handle_acknowledgement(*peer, in, frame, now_ns);
   switch (frame.kind()) {
     case FrameKind::kPiece:
-      take_piece(*peer, in, frame, now_ns);
+      handle_fragment(*peer, in, frame, now_ns);
       break;
     case FrameKind::kOffer:
-      take_offer(*peer, in, frame, now_ns);
+      handle_offer(*peer, in, frame, now_ns);
       break;
     case FrameKind::kAccept:
-      caller_.selector().take_accept(*peer, frame, now_ns);
+      caller_.selector().handle_accept(*peer, frame, now_ns);
       break;
     case FrameKind::kRefuse:
-      take_refusal(*peer, frame, now_ns);
+      handle_refusal(*peer, frame, now_ns);
       break;
     case FrameKind::kCancel:
-      PeerTransport::take_cancel(*peer, frame);
+      PeerTransport::handle_cancel(*peer, frame);
       server_.admission().withdraw(peer->id(), frame.transfer.get());
       server_.requests().cancel(*peer, frame.transfer.get());
       break;
     case FrameKind::kAtWork:
-      caller_.replies().take_list(*peer, in.payload.subspan(sizeof frame), now_ns);
+      caller_.replies().handle_list(*peer, in.payload.subspan(sizeof frame), now_ns);
       break;
     case FrameKind::kProbe:
       peer->acks().send_now();
-      RequesterWatch::take_probe(*peer);
+      RequesterWatch::handle_probe(*peer);
       break;
     case FrameKind::kAck:
       break;
@@ -179,9 +179,9 @@ void Demultiplexer::take_frame(const Received& in, std::uint64_t now_ns) {
   transport_.peers().schedule(*peer);
 }
 
-void Demultiplexer::take_offer(Peer& peer, const Received& in, const Frame& frame,
-                               std::uint64_t now_ns) {
-  server_.gatekeeper().take_offer(peer, in, frame, now_ns);
+void Demultiplexer::handle_offer(Peer& peer, const Received& in, const Frame& frame,
+                                 std::uint64_t now_ns) {
+  server_.gatekeeper().handle_offer(peer, in, frame, now_ns);
   // Agents of release 0.2.0 only go on offering if they know a later process. Lost accepts look the
   // same, so this agent acts on it only while a new incarnation ends nothing.
   if (!peer.count_ignored_accept(now_ns)) return;
@@ -191,7 +191,7 @@ void Demultiplexer::take_offer(Peer& peer, const Received& in, const Frame& fram
   (void)lifecycle_.renew_incarnation(inputs_.options.incarnation, now_ns);
 }
 
-void Demultiplexer::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void Demultiplexer::handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   const std::uint32_t number = frame.extra.get();
   if (number == 0 || number > kMaxRefuseReason) return;
   const auto reason = static_cast<RefuseReason>(number);
@@ -199,12 +199,14 @@ void Demultiplexer::take_refusal(Peer& peer, const Frame& frame, std::uint64_t n
     CallerSide::note_successor(peer);
   // Without a packet number, the refusal concerns an offer of either agent.
   if (frame.offset.get() == 0) {
-    if (!caller_.selector().take_refusal(peer, frame, now_ns) && reason == RefuseReason::kAbandoned)
-      server_.gatekeeper().take_returned_ticket(peer, frame.transfer.get());
+    if (!caller_.selector().handle_refusal(peer, frame, now_ns) &&
+        reason == RefuseReason::kAbandoned)
+      server_.gatekeeper().handle_returned_ticket(peer, frame.transfer.get());
     return;
   }
-  Outgoing* message = PeerTransport::take_refusal(peer, frame, now_ns);
-  if (message == nullptr || caller_.recovery().take_refusal(peer, *message, frame, now_ns)) return;
+  Outgoing* message = PeerTransport::handle_refusal(peer, frame, now_ns);
+  if (message == nullptr || caller_.recovery().handle_refusal(peer, *message, frame, now_ns))
+    return;
   const std::unique_ptr<Outgoing> removed = peer.sender().remove(message);
   if ((removed->flags & frame_flag::kReply) != 0)
     server_.requests().cancel(peer, removed->transfer);
@@ -213,7 +215,7 @@ void Demultiplexer::take_refusal(Peer& peer, const Frame& frame, std::uint64_t n
 // Handles frames that cannot be decrypted. An agent accepts only one kind of them: the refusal
 // kNoKey, because agents without a common key have no other way to report this. To forge one, an
 // attacker must have seen a frame of this agent.
-bool Demultiplexer::take_unreadable(Bytes datagram, std::uint64_t now_ns) {
+bool Demultiplexer::handle_unreadable(Bytes datagram, std::uint64_t now_ns) {
   const auto in = parse(datagram);
   if (!in || !has_frame(*in) || is_for_another(in->envelope, inputs_.options.self)) return false;
   const auto frame = load<Frame>(in->payload.data());
@@ -228,17 +230,17 @@ bool Demultiplexer::take_unreadable(Bytes datagram, std::uint64_t now_ns) {
       frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation);
   Peer* peer = is_refusal ? transport_.peers().find_or_add(in->envelope.source, now_ns) : nullptr;
   if (peer == nullptr) return true;
-  take_refusal(*peer, frame, now_ns);
+  handle_refusal(*peer, frame, now_ns);
   for (Frame further = frame;
        const std::uint32_t packet : peer->sender().followers_of(frame.offset.get())) {
     further.offset.set(packet);
-    take_refusal(*peer, further, now_ns);
+    handle_refusal(*peer, further, now_ns);
   }
   transport_.peers().schedule(*peer);
   return true;
 }
 
-void Demultiplexer::take_notice(const Received& in, std::uint64_t now_ns) {
+void Demultiplexer::handle_notice(const Received& in, std::uint64_t now_ns) {
   if (in.payload.size() < kNoticePayloadBytes) return;
   const auto about = load<Envelope>(in.payload.data());
   if (about.source != inputs_.options.self ||
@@ -248,31 +250,32 @@ void Demultiplexer::take_notice(const Received& in, std::uint64_t now_ns) {
   }
   const auto reason = static_cast<NoticeReason>(in.envelope.reason);
   if (reason == NoticeReason::kTooBig) {
-    transport_.size_limit().take_too_big(about.header_bytes() + about.payload_length.get(), now_ns);
+    transport_.size_limit().handle_too_big(about.header_bytes() + about.payload_length.get(),
+                                           now_ns);
   }
   if (!names_receiver(about))
-    return caller_.recovery().take_capability_notice(about, reason, now_ns);
+    return caller_.recovery().handle_capability_notice(about, reason, now_ns);
   Peer* peer = transport_.peers().find(about.destination);
   if (peer == nullptr) return;
   if (about.sequence.get() == 0) {  // an offer or a probe to this peer
     if (reason == NoticeReason::kUnknownDestination) peer->note_missing(now_ns);
-    if (reason == NoticeReason::kRateLimited) transport_.take_rate_limit(about, now_ns);
-    return caller_.recovery().take_offer_notice(about, reason, now_ns);
+    if (reason == NoticeReason::kRateLimited) transport_.handle_rate_limit(about, now_ns);
+    return caller_.recovery().handle_offer_notice(about, reason, now_ns);
   }
-  const auto take_packet = [&](std::uint32_t packet) {
-    if (const Outgoing* message = transport_.take_notice(*peer, packet, about, reason, now_ns))
-      caller_.recovery().take_piece_notice(*peer, *message, reason, now_ns);
+  const auto handle_packet = [&](std::uint32_t packet) {
+    if (const Outgoing* message = transport_.handle_notice(*peer, packet, about, reason, now_ns))
+      caller_.recovery().handle_fragment_notice(*peer, *message, reason, now_ns);
     transport_.peers().schedule(*peer);
   };
-  take_packet(about.sequence.get());
+  handle_packet(about.sequence.get());
   for (const std::uint32_t packet : peer->sender().followers_of(about.sequence.get()))
-    take_packet(packet);
+    handle_packet(packet);
 }
 
-void Demultiplexer::take_echo_reply(const Envelope& envelope, std::uint64_t now_ns) {
+void Demultiplexer::handle_echo_reply(const Envelope& envelope, std::uint64_t now_ns) {
   Peer* peer = transport_.peers().find(envelope.source);
   if (peer == nullptr) return;
-  caller_.offers().take_echo(*peer, envelope, now_ns);
+  caller_.offers().handle_echo(*peer, envelope, now_ns);
   if (peer->count_echo()) caller_.recovery().fail_unsupported(*peer, now_ns);
 }
 

@@ -23,18 +23,18 @@ class Demultiplexer {
 
   // Parses a datagram, and dispatches it as frames, a post, a mirrored copy, a router's notice or
   // an echo reply. Malformed and misaddressed ones are only counted. Returns false for other types.
-  bool take_datagram(Bytes datagram, std::uint64_t now_ns);
+  bool handle_datagram(Bytes datagram, std::uint64_t now_ns);
   // Splits a datagram for which has_frame() holds into its frames, and handles each one.
-  void take_frames(Received in, std::uint64_t now_ns);
+  void handle_frames(Received in, std::uint64_t now_ns);
   // Handles a datagram that cannot be decrypted. A fragment or an offer is refused with kNoKey, and
   // the same refusal from a peer fails or retries its calls. Other frames are ignored. Returns
   // false if the datagram has no frame for this agent.
-  bool take_unreadable(Bytes datagram, std::uint64_t now_ns);
+  bool handle_unreadable(Bytes datagram, std::uint64_t now_ns);
 
  private:
   // Identifies the sender, reads its features and acknowledgement, and dispatches the frame by its
   // kind. Then it releases the records and calls that waited for this peer, and schedules the peer.
-  void take_frame(const Received& in, std::uint64_t now_ns);
+  void handle_frame(const Received& in, std::uint64_t now_ns);
   // Returns whether this frame from an unknown process may add a peer, and whether its sender is
   // told of a wrong clock.
   FirstFrameRules rules_for(const Envelope& envelope, const Frame& frame) const noexcept;
@@ -45,23 +45,23 @@ class Demultiplexer {
   Peer* identify_sender(const Received& in, const Frame& frame, std::uint64_t now_ns);
   // Gives the frame's acknowledgement to the transport, and tells the caller and the server which
   // of their messages and chunks have arrived. A kAck frame also updates the peer's ReceiverQueue.
-  void take_acknowledgement(Peer& peer, const Received& in, const Frame& frame,
-                            std::uint64_t now_ns);
+  void handle_acknowledgement(Peer& peer, const Received& in, const Frame& frame,
+                              std::uint64_t now_ns);
   // Validates a fragment, and passes it to the receiver of replies, chunks, records or messages.
-  void take_piece(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_fragment(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
   // Lets the Gatekeeper answer an offer. If a peer of release 0.2.0 keeps ignoring the accept
   // frames, it may know a later process, so an idle agent then renews its incarnation.
-  void take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
   // Dispatches a refuse frame. It announces a successor, refuses an offer, returns a ticket, or
   // refuses a fragment. The transport and the fragment's call then wait, retry or fail. A reply
   // that is refused for good is dropped, and its request is cancelled.
-  void take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
   // Handles a router's report that it could not deliver a datagram. The transport resends, slows
   // down or lowers the datagram size, and the affected calls wait, retry or fail.
-  void take_notice(const Received& in, std::uint64_t now_ns);
+  void handle_notice(const Received& in, std::uint64_t now_ns);
   // Completes the measurement of a replica's distance. Also fails the calls to a peer that has
   // answered several echoes but never sent a frame, because it does not use this library.
-  void take_echo_reply(const Envelope& envelope, std::uint64_t now_ns);
+  void handle_echo_reply(const Envelope& envelope, std::uint64_t now_ns);
 
   const EngineInputs& inputs_;
   MemoryBudget& memory_;  // is only read, to find out whether the agent is idle

@@ -49,7 +49,7 @@ std::optional<Event> Engine::take_event(bool own) {
     Event& taken = events_.pop_into(event);
     fetched(taken);
     if (taken.kind == SLUICE_EVENT_WARNING)
-      taken.failure = {.reason = SLUICE_BUSY, .text = tally_.take_warning(inputs_.now_ns)};
+      taken.failure = {.reason = SLUICE_BUSY, .text = tally_.pop_warning(inputs_.now_ns)};
   }
   return event;
 }
@@ -64,13 +64,13 @@ void Engine::fetched(const Event& event) noexcept {
 bool Engine::input(Bytes datagram, std::uint64_t now_ns) {
   set_time(now_ns);
   transport_.writer().release_buffers();
-  return demultiplexer_.take_datagram(datagram, now_ns);
+  return demultiplexer_.handle_datagram(datagram, now_ns);
 }
 
 void Engine::take_judged(const Received& in, std::uint64_t now_ns) {
   set_time(now_ns);
   transport_.writer().release_buffers();
-  demultiplexer_.take_frames(in, now_ns);
+  demultiplexer_.handle_frames(in, now_ns);
 }
 
 bool Engine::output(Datagram& out, std::uint64_t now_ns) {
@@ -97,7 +97,7 @@ void Engine::advance(std::uint64_t now_ns) {
   const std::uint64_t due_ns = std::min(transport_.peers().next_ns(), caller_.calls().next_ns());
   if (now_ns < due_ns) return;
   transport_.note_timer(due_ns, now_ns);
-  while (Peer* peer = transport_.peers().take_due(now_ns))
+  while (Peer* peer = transport_.peers().pop_due(now_ns))
     lifecycle_.advance(*peer, now_ns);
   caller_.calls().advance(now_ns);
 }

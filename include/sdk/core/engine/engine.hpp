@@ -174,7 +174,7 @@ class Engine {
   bool input(Bytes datagram, std::uint64_t now_ns);
   // Refuses a message that cannot be decrypted, or handles such a refusal from another agent.
   bool take_unreadable(Bytes datagram, std::uint64_t now_ns) {
-    return demultiplexer_.take_unreadable(datagram, now_ns);
+    return demultiplexer_.handle_unreadable(datagram, now_ns);
   }
   // Writes the next datagram to be sent. Returns false if there is none.
   bool output(Datagram& out, std::uint64_t now_ns);
@@ -183,7 +183,7 @@ class Engine {
   // Resends everything unacknowledged. Call this after a change of the router.
   void repeat_all(std::uint64_t now_ns);
   // Returns whether anything has depended on the router's terms since the last call.
-  bool needs_terms() noexcept { return transport_.writer().take_terms_request(); }
+  bool needs_terms() noexcept { return transport_.writer().pop_terms_request(); }
   // Returns until when the terms must also be renewed without that.
   std::uint64_t needs_terms_until_ns() const noexcept {
     return transport_.writer().terms_until_ns();
@@ -209,7 +209,7 @@ class Engine {
   }
   // Rejects a plaintext answer to an offer, because encryption is required.
   void take_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns) {
-    caller_.selector().take_clear_answer(from, frame, now_ns);
+    caller_.selector().handle_clear_answer(from, frame, now_ns);
   }
 
   // All options except the agent's identity may be changed at any time.

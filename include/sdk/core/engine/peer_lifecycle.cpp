@@ -24,7 +24,7 @@ void PeerLifecycle::advance(Peer& peer, std::uint64_t now_ns) {
   transport_.peers().schedule(peer);
 }
 
-void PeerLifecycle::take_restart(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void PeerLifecycle::handle_restart(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   const bool names_packet = frame.kind() == FrameKind::kRefuse && frame.offset.get() != 0 &&
                             frame.extra.get() == std::to_underlying(RefuseReason::kRestarted);
   server_.note_restart(peer);
@@ -56,7 +56,7 @@ void PeerLifecycle::end_transfers(Peer& peer, std::uint32_t first_new, const cha
   peer.acks().clear_accepts();
   peer.incoming().drop_if([](const Incoming&) { return true; });
   server_.requests().cancel_all(peer);
-  caller_.recovery().take_restart(peer, first_new, why, now_ns);
+  caller_.recovery().handle_restart(peer, first_new, why, now_ns);
 }
 
 }  // namespace sluice::agentlib

@@ -150,7 +150,7 @@ std::string Core::close() {
   }
   if (thread_.joinable()) thread_.join();
   const std::lock_guard guard(mutex_);
-  return engine_.tally().take_warning(0);
+  return engine_.tally().pop_warning(0);
 }
 
 Core::~Core() {

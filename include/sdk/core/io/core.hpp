@@ -160,7 +160,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
     std::condition_variable wake;
     // The thread waits in next().
     bool wants_event = false;
-    // The thread is woken whenever Driver::take_answered() is true.
+    // The thread is woken whenever Driver::pop_answered() is true.
     bool wants_answer = false;
     std::uint64_t writes = 0;  // the request to whose reply it adds a part once there is room
     std::uint64_t fills = 0;   // the call to which it adds a part once there is room

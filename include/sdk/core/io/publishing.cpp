@@ -36,7 +36,7 @@ Selectors::Outcome Core::wait_for_job(Lock& lock, Selectors::OperationId job) {
   me.wants_answer = true;
   std::optional<Selectors::Outcome> outcome;
   wait(lock, kNever, me, [&] {
-    outcome = session_.selectors().take_outcome(job);
+    outcome = session_.selectors().pop_outcome(job);
     return outcome.has_value();
   });
   if (!outcome) return fail(ErrorCode::kUnavailable, "the agent was closed");
@@ -91,7 +91,7 @@ std::optional<std::uint64_t> Core::flush(std::uint64_t deadline_ns) {
   Waiter me;
   me.wants_answer = true;
   if (!wait(lock, deadline_ns, me, [&] { return publisher.is_flushed(mark); })) return std::nullopt;
-  return publisher.take_unconfirmed();
+  return publisher.pop_unconfirmed();
 }
 
 }  // namespace sluice::agentlib

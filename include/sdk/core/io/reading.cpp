@@ -56,7 +56,7 @@ void Core::receive(std::size_t router, std::uint64_t now_ns) {
   std::size_t queued_bytes = 0;
   for (int i = 0; i < kMostBatches; ++i) {
     const auto more = links_.receive(router);
-    if (!more) return driver_.take_error(router, now_ns);
+    if (!more) return driver_.handle_error(router, now_ns);
     std::size_t kept = 0;
     const std::span<const Bytes> datagrams = links_.received();
     for (const Bytes datagram : datagrams) {
@@ -113,7 +113,7 @@ void Core::hand_out_events() {
     }
     awaited.events.push(std::move(*event));
   }
-  const bool has_answer = driver_.take_answered();
+  const bool has_answer = driver_.pop_answered();
   std::size_t events = engine_.events() + ready_calls_.size() + (driver_.router_event() ? 1 : 0);
   if (engine_.is_drained() && !is_drained_.exchange(true)) events = SIZE_MAX;  // for all threads
   if (events == 0 && writers_ == 0 && !has_answer) return;

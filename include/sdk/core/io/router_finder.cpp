@@ -41,7 +41,7 @@ Result<RouterFinder> RouterFinder::open(Identity& identity, std::uint64_t deadli
          (monotonic_ns() < enough_ns || finder.wanted().empty())) {
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
     for (Entry& entry : finder.entries_)
-      finder.take_answer(entry);
+      finder.handle_answer(entry);
   }
   identity.routers = finder.wanted();
   if (!identity.routers.empty()) return finder;
@@ -78,7 +78,7 @@ std::vector<RouterAddress> RouterFinder::wanted() const {
 
 // A name is only looked up when its address is missing or silent, so the next one that no other
 // entry uses takes its turn. Returns whether there is one.
-bool RouterFinder::take_answer(Entry& entry) {
+bool RouterFinder::handle_answer(Entry& entry) {
   auto answer = entry.lookup.take();
   if (!answer) return false;
   if (!*answer) {
@@ -134,7 +134,7 @@ void RouterFinder::follow_name(Entry& entry, Driver& driver, std::uint64_t now_n
   constexpr std::uint64_t kPollNs = 20 * kNsPerMs;
   const Session& session = driver.session();
   const auto& routers = session.identity().routers;
-  has_changes_ = take_answer(entry) || has_changes_;
+  has_changes_ = handle_answer(entry) || has_changes_;
   if (entry.problem && !std::exchange(entry.has_warned, true))
     driver.warn({.reason = SLUICE_UNREACHABLE, .text = entry.problem->message()});
   const std::size_t number = number_in(routers, entry.router);
@@ -173,7 +173,7 @@ void RouterFinder::end_leaving(const Session& session, std::uint64_t now_ns) {
   }
 }
 
-std::optional<RouterList> RouterFinder::take_list(const Session& session, std::uint64_t now_ns) {
+std::optional<RouterList> RouterFinder::pop_list(const Session& session, std::uint64_t now_ns) {
   has_changes_ = false;
   const std::vector<RouterAddress>& present = session.identity().routers;
   const RouterAddress& first = present[session.router()];

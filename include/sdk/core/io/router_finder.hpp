@@ -29,11 +29,11 @@ class RouterFinder {
     if (now_ns >= quiet_until_ns_ || is_leaving_) check_sources(driver, now_ns);
   }
   std::uint64_t next_ns() const noexcept { return due_ns_; }
-  // Returns whether the list of routers may have changed since take_list().
+  // Returns whether the list of routers may have changed since pop_list().
   bool has_changes() const noexcept { return has_changes_; }
   // Resets has_changes(), and returns the new list if it differs from the session's. The list asks
   // for a move if the first router is unlisted or silent. Pass it to both the Driver and the Links.
-  std::optional<RouterList> take_list(const Session& session, std::uint64_t now_ns);
+  std::optional<RouterList> pop_list(const Session& session, std::uint64_t now_ns);
 
  private:
   // One configured router.
@@ -58,7 +58,7 @@ class RouterFinder {
   std::vector<RouterAddress> wanted() const;
   // Stores the result of a finished lookup, and moves the entry to the name's next address that is
   // not in use. Returns whether its address has changed.
-  bool take_answer(Entry& entry);
+  bool handle_answer(Entry& entry);
   // Does the work of look(): follows a move, the file and the host names, and sets the timers.
   void check_sources(Driver& driver, std::uint64_t now_ns);
   // Takes the routers from the agent's file if a check is due and the file has changed. Ignores a

@@ -66,7 +66,7 @@ void Core::done(Message& message, bool has_failed, std::uint16_t code) noexcept 
   }
 }
 
-// Pieces of confirmed messages are sent again, so only a receiver of single datagrams is warned.
+// Fragments of confirmed messages are sent again, so only a receiver of single datagrams is warned.
 void Core::count_overflows() noexcept {
   const std::uint32_t more = links_.overflows() - overflows_;
   overflows_ += more;

@@ -197,10 +197,10 @@ void Distributor::reassign_returned() {
   }
 }
 
-void Distributor::take_ended(const Event& event) {
+void Distributor::pop_ended(const Event& event) {
   auto& route = static_cast<Route&>(*static_cast<Feed*>(event.user));
   const Failure& failure = event.failure;
-  Feed::Sent sent = route.take_ended(event.id);
+  Feed::Sent sent = route.pop_ended(event.id);
   burst_ -= std::min<std::size_t>(burst_, 1);
   make_ready(route);
   if (failure.reason == SLUICE_OK) {
@@ -287,7 +287,7 @@ void Distributor::advance(std::uint64_t now_ns) {
   }
   for (;;) {
     while (!ended_.empty())
-      take_ended(ended_.pop());
+      pop_ended(ended_.pop());
     if (now_ns >= review_ns_) review_all();
     reassign_returned();
     if (ready_.empty() || burst_ == kMaxBurst) return;

@@ -42,9 +42,9 @@ class Distributor {
   // Returns whether any publication or flush still waits for a delivery.
   bool is_awaited() const noexcept { return awaited_ != 0; }
   // Returns how many deliveries of queued records have gone unconfirmed since the last call.
-  std::uint64_t take_unconfirmed() noexcept { return std::exchange(unconfirmed_, 0); }
+  std::uint64_t pop_unconfirmed() noexcept { return std::exchange(unconfirmed_, 0); }
   // Returns whether a Publication has been completed since the last call.
-  bool take_finished() noexcept { return std::exchange(has_finished_, false); }
+  bool pop_finished() noexcept { return std::exchange(has_finished_, false); }
 
  private:
   // The queue and the health of one subscriber.
@@ -107,7 +107,7 @@ class Distributor {
   void reassign_returned();
   // Handles the end of a call: updates the subscriber's `trouble`, and reports or drops the
   // deliveries. A group's records go to `returned_` if they have certainly not arrived.
-  void take_ended(const Event& event);
+  void pop_ended(const Event& event);
   // Drops the route's expired records. If the subscriber is unresponsive, also moves the unsent
   // records of groups to `returned_`, and stops waiting for the others.
   void review(Route& route);

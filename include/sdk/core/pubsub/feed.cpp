@@ -93,7 +93,7 @@ bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) 
   return true;
 }
 
-Feed::Sent Feed::take_ended(std::uint64_t call) {
+Feed::Sent Feed::pop_ended(std::uint64_t call) {
   const auto at = std::ranges::find(sent_, call, &Sent::call);
   Sent sent = std::move(*at);
   sent_.erase(at);

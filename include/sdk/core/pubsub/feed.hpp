@@ -43,7 +43,7 @@ class Feed {
   // `user`. Returns false if the queue is empty or the window is full.
   bool send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns);
   // Removes and returns the entry of a call that has ended. Raises `max_calls_` if records wait.
-  Sent take_ended(std::uint64_t call);
+  Sent pop_ended(std::uint64_t call);
 
  private:
   static constexpr std::size_t kMinCalls = 8;

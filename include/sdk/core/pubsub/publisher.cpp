@@ -122,7 +122,7 @@ void Publisher::reject_all(const Error& error) {
 }
 
 bool Publisher::advance(std::uint64_t now_ns) {
-  const bool has_answers = cache_.take_answers(now_ns);
+  const bool has_answers = cache_.handle_answers(now_ns);
   if (const auto& error = cache_.error(); has_answers && error && !error->retryable())
     reject_all(*error);
   const bool is_due = now_ns >= review_ns_;
@@ -134,7 +134,7 @@ bool Publisher::advance(std::uint64_t now_ns) {
   distributor_.advance(now_ns);
   cache_.ask(now_ns);  // for records that move to another member of their group
   note_flushed();
-  has_finished_ |= distributor_.take_finished();
+  has_finished_ |= distributor_.pop_finished();
   return std::exchange(has_finished_, false);
 }
 

@@ -39,7 +39,7 @@ class Publisher {
   // Returns whether all records before the mark have an outcome, which may be a failure.
   bool is_flushed(std::uint64_t mark) const noexcept { return mark <= flushed_; }
   // Returns how many deliveries of queued records have gone unconfirmed since the last call.
-  std::uint64_t take_unconfirmed() noexcept { return distributor_.take_unconfirmed(); }
+  std::uint64_t pop_unconfirmed() noexcept { return distributor_.pop_unconfirmed(); }
   // How many of these values would have to be looked up now.
   std::size_t count_unknown(SubscriberCache::Texts selectors, std::uint64_t now_ns) {
     return cache_.count_unknown(selectors, now_ns);

@@ -225,9 +225,9 @@ std::uint64_t SubscriberCache::silence_ns(std::uint64_t now_ns) const noexcept {
   return now_ns - std::min(now_ns, std::max(asking_since_ns_, selectors_.answered_ns()));
 }
 
-bool SubscriberCache::take_answers(std::uint64_t now_ns) {
+bool SubscriberCache::handle_answers(std::uint64_t now_ns) {
   const auto take = [&](const Lookup& lookup) {
-    const auto outcome = selectors_.take_outcome(lookup.job);
+    const auto outcome = selectors_.pop_outcome(lookup.job);
     if (!outcome) return false;
     ended_ns_ = now_ns;
     for (const std::string& key :
@@ -238,7 +238,7 @@ bool SubscriberCache::take_answers(std::uint64_t now_ns) {
     if (!(*outcome)->leased.is_stalled) progress_ns_ = now_ns;
     has_leases_ = (*outcome)->leased.lease_ns != 0;
     if (has_leases_) {
-      take_leased(lookup, **outcome);
+      handle_leased(lookup, **outcome);
     } else if (!lookup.record_key.empty()) {
       update(lookup.record_key, whole_audience(**outcome), lookup.lease,
              (*outcome)->leased.is_stalled);
@@ -248,7 +248,7 @@ bool SubscriberCache::take_answers(std::uint64_t now_ns) {
   return selectors_.has_outcomes() && std::erase_if(lookups_, take) != 0;
 }
 
-void SubscriberCache::take_leased(const Lookup& lookup, const Selectors::Found& found) {
+void SubscriberCache::handle_leased(const Lookup& lookup, const Selectors::Found& found) {
   Lease lease = lookup.lease;
   lease.length_ns = found.leased.lease_ns;
   const AudiencePtr nobody = tidied({{}, found.silent_routers});

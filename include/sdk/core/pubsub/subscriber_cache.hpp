@@ -48,7 +48,7 @@ class SubscriberCache {
     return wanted_.empty() || retry_ns_ == 0 ? kNever : retry_ns_;
   }
   // Stores the results of the lookups that have ended, and returns whether there were any.
-  bool take_answers(std::uint64_t now_ns);
+  bool handle_answers(std::uint64_t now_ns);
   // Why the latest lookup has failed.
   const std::optional<Error>& error() const noexcept { return error_; }
   // For how long lookups have been without any answer.
@@ -99,7 +99,7 @@ class SubscriberCache {
   // Returns the key's valid audience or null, and plans a lookup if the entry needs renewal.
   const AudiencePtr* use(const std::string& key, std::uint64_t published_ns, bool is_patient);
   // Stores an answer that has a lease: updates `fields_` and the entry of each value.
-  void take_leased(const Lookup& lookup, const Selectors::Found& found);
+  void handle_leased(const Lookup& lookup, const Selectors::Found& found);
   // Stores an answer unless the entry has a newer one, and keeps the known subscribers of silent
   // routers. With `is_stalled`, the entry may become provisional, which pauses lookups.
   void update(const std::string& key, AudiencePtr audience, const Lease& lease, bool is_stalled);

@@ -35,13 +35,14 @@ void ReplayWindow::add(std::uint64_t counter) noexcept {
 }
 
 // The buffer gets the envelope as the tag covers it, then the body: seal, other options, frame and
-// piece.
+// fragment.
 bool Channel::seal(Datagram& datagram, std::vector<std::byte>& buffer, Gcm& cipher) {
   constexpr std::size_t kOptionsAt = kEnvelopeBytes + sizeof(SealOption);
   Envelope& e = datagram.head.envelope;
   const Bytes options = datagram.body.first(e.header_bytes() - kEnvelopeBytes);
-  const Bytes piece = datagram.body.subspan(options.empty() ? 0 : options.size() + sizeof(Frame));
-  const std::size_t piece_at = kOptionsAt + options.size() + sizeof(Frame);
+  const Bytes fragment =
+      datagram.body.subspan(options.empty() ? 0 : options.size() + sizeof(Frame));
+  const std::size_t fragment_at = kOptionsAt + options.size() + sizeof(Frame);
   const bool hides = !caller->is_readable();
   e.version_and_length += sizeof(SealOption) / kHeaderUnitBytes;
   if (hides) e.flags |= message_flag::kEncrypted;
@@ -49,27 +50,27 @@ bool Channel::seal(Datagram& datagram, std::vector<std::byte>& buffer, Gcm& ciph
   option.head.channel.set(peer_number);
   option.head.counter.set(sent);
 
-  std::byte* all = room_in(buffer, piece_at + piece.size());
+  std::byte* all = room_in(buffer, fragment_at + fragment.size());
   store(all, e);
   clear_changing(all);
   store(all + kEnvelopeBytes, option);
   if (!options.empty()) std::memcpy(all + kOptionsAt, options.data(), options.size());
   store(all + kOptionsAt + options.size(), datagram.head.frame);
-  if (!hides && !piece.empty()) std::memcpy(all + piece_at, piece.data(), piece.size());
+  if (!hides && !fragment.empty()) std::memcpy(all + fragment_at, fragment.data(), fragment.size());
   datagram.head_bytes = kEnvelopeBytes;
-  datagram.body = Bytes(all, piece_at + piece.size()).subspan(kEnvelopeBytes);
+  datagram.body = Bytes(all, fragment_at + fragment.size()).subspan(kEnvelopeBytes);
   return cipher.seal({.key = keys.send,
                       .counter = sent++,
-                      .known = {all, piece_at},
-                      .more_known = hides ? Bytes() : piece,
-                      .text = hides ? piece : Bytes()},
-                     all + piece_at, all + kEnvelopeBytes + offsetof(SealOption, tag));
+                      .known = {all, fragment_at},
+                      .more_known = hides ? Bytes() : fragment,
+                      .text = hides ? fragment : Bytes()},
+                     all + fragment_at, all + kEnvelopeBytes + offsetof(SealOption, tag));
 }
 
 std::optional<Bytes> Channel::open(Bytes header, Bytes option, Bytes payload,
                                    std::vector<std::byte>& buffer, Gcm& cipher) const {
   const bool is_hidden = (load<Envelope>(header.data()).flags & message_flag::kEncrypted) != 0;
-  const Bytes piece = payload.subspan(sizeof(Frame));
+  const Bytes fragment = payload.subspan(sizeof(Frame));
   std::byte* known = room_in(buffer, header.size() + payload.size());
   std::byte* frame = known + header.size();
   std::memcpy(known, header.data(), header.size());
@@ -82,7 +83,7 @@ std::optional<Bytes> Channel::open(Bytes header, Bytes option, Bytes payload,
       cipher.open({.key = keys.receive,
                    .counter = seal.head.counter.get(),
                    .known = {known, header.size() + (is_hidden ? sizeof(Frame) : payload.size())},
-                   .text = is_hidden ? piece : Bytes()},
+                   .text = is_hidden ? fragment : Bytes()},
                   frame + sizeof(Frame), reinterpret_cast<const std::byte*>(seal.tag.data()));
   return ok ? std::optional(Bytes(frame, payload.size())) : std::nullopt;
 }

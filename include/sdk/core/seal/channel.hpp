@@ -39,7 +39,7 @@ struct Channel {
   // A channel is renewed after the first number of datagrams, and is unusable after the second.
   // Both are below the limits of AES-GCM (RFC 9001, 6.6 and B.1).
   static constexpr std::uint64_t kRenewCount = 1 << 24;
-  static constexpr std::uint64_t kMostCount = 1 << 26;
+  static constexpr std::uint64_t kMaxCount = 1 << 26;
 
   noise::Keys keys;
   std::shared_ptr<const PeerIdentity> caller;  // The authenticated identity of the peer.

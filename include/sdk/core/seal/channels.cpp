@@ -150,13 +150,13 @@ bool Channels::classify(Bytes datagram, std::uint64_t now_ns) {
     recheck_seal_mode(in->envelope, now_ns);
   const Bytes header = datagram.first(in->envelope.header_bytes());
   if (const Bytes seal = find_option(header, OptionKind::kSeal); seal.size() == sizeof(SealOption))
-    return take_sealed(*in, header, seal, now_ns), true;
+    return handle_sealed(*in, header, seal, now_ns), true;
   if (!find_option(header, OptionKind::kHello).empty()) {
-    is_on() ? take_hello(*in, now_ns) : recheck_seal_mode(in->envelope, now_ns);
+    is_on() ? handle_hello(*in, now_ns) : recheck_seal_mode(in->envelope, now_ns);
     return is_on();  // the answer to the probe says that this agent does not seal
   }
   if (const Bytes welcome = find_option(header, OptionKind::kWelcome); !welcome.empty())
-    return take_welcome(*in, load<ChannelOption>(welcome.data()).channel.get(), now_ns), true;
+    return handle_welcome(*in, load<ChannelOption>(welcome.data()).channel.get(), now_ns), true;
   if (!is_on()) return false;
   const Datagram::Head head{in->envelope, load<Frame>(in->payload.data())};
   // The driver refuses what is encrypted with payload-keys.
@@ -164,21 +164,21 @@ bool Channels::classify(Bytes datagram, std::uint64_t now_ns) {
     return false;
   if (head.frame.kind() == FrameKind::kOffer &&
       shows(head.frame, agent_feature::kSeals).value_or(false))
-    return take_offer(head, now_ns), true;
-  if (!is_required()) return take_clear(head, now_ns);
+    return handle_offer(head, now_ns), true;
+  if (!is_required()) return handle_clear(head, now_ns);
   refuse_clear(head, now_ns);
   return true;
 }
 
-void Channels::take_sealed(Received in, Bytes header, Bytes option, std::uint64_t now_ns) {
+void Channels::handle_sealed(Received in, Bytes header, Bytes option, std::uint64_t now_ns) {
   const auto seal = load<ChannelOption>(option.data());
   SealLink* link = links_.find(in.envelope.source);
   Channel* channel = link == nullptr ? nullptr : link->find(seal.channel.get(), now_ns);
   if (channel == nullptr)
-    return take_unknown_channel({in.envelope, load<Frame>(in.payload.data())}, now_ns);
+    return handle_unknown_channel({in.envelope, load<Frame>(in.payload.data())}, now_ns);
   const std::uint64_t counter = seal.counter.get();
   if (!channel->received.is_new(counter)) return engine_.tally().count(Counter::kDroppedReplay);
-  const auto payload = counter < Channel::kMostCount
+  const auto payload = counter < Channel::kMaxCount
                            ? channel->open(header, option, in.payload, opened_, opening_)
                            : std::nullopt;
   if (!payload) return engine_.tally().lose(Counter::kDroppedAltered);
@@ -200,7 +200,7 @@ void Channels::take_sealed(Received in, Bytes header, Bytes option, std::uint64_
 
 // A sealed datagram for a channel that this program has forgotten, or never had. Its sender learns
 // of a restart as without sealing, by a refusal that names the packet.
-void Channels::take_unknown_channel(const Datagram::Head& head, std::uint64_t now_ns) {
+void Channels::handle_unknown_channel(const Datagram::Head& head, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   engine_.tally().count(Counter::kDroppedNoChannel);
   if (!is_on()) {
@@ -234,7 +234,7 @@ bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64
 }
 
 // An offer of an agent that seals.
-void Channels::take_offer(const Datagram::Head& head, std::uint64_t now_ns) {
+void Channels::handle_offer(const Datagram::Head& head, std::uint64_t now_ns) {
   SealLink* link = links_.find(head.envelope.source);
   const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
   if (channel != nullptr && channel->incarnation == head.frame.incarnation.get())
@@ -268,7 +268,7 @@ bool Channels::pass_kept(SealLink& link, const Channel& channel, std::uint64_t n
 }
 
 // Where sealing is only offered, each agent follows the other one's lead.
-bool Channels::take_clear(Datagram::Head head, std::uint64_t now_ns) {
+bool Channels::handle_clear(Datagram::Head head, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   const std::optional<bool> seals = shows(head.frame, agent_feature::kSeals);
   SealLink* link = links_.find(from);

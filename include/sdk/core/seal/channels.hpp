@@ -1,6 +1,6 @@
 // Encrypts (seals) what the engine sends, and decrypts what it receives. The manual's page on
 // messages describes the protocol. The replica that receives a plaintext offer starts a handshake:
-//   caller: offer    replica: hello    caller: welcome    replica: accept    caller: pieces
+//   caller: offer    replica: hello    caller: welcome    replica: accept    caller: fragments
 // Routers therefore select replicas as they do without encryption. Handshakes need no timer,
 // because each retransmission by an engine repeats them. No sockets or clock; one thread at a time.
 #pragma once
@@ -65,13 +65,13 @@ class Channels final : Access::Registry {
   bool sends_plaintext(const Datagram& datagram, std::uint64_t now_ns);
   // Passes a received datagram to the function for its kind. The result is that of take().
   bool classify(Bytes datagram, std::uint64_t now_ns);
-  void take_sealed(Received in, Bytes header, Bytes option, std::uint64_t now_ns);
-  void take_unknown_channel(const Datagram::Head& head, std::uint64_t now_ns);
-  void take_offer(const Datagram::Head& head, std::uint64_t now_ns);
+  void handle_sealed(Received in, Bytes header, Bytes option, std::uint64_t now_ns);
+  void handle_unknown_channel(const Datagram::Head& head, std::uint64_t now_ns);
+  void handle_offer(const Datagram::Head& head, std::uint64_t now_ns);
   // Gives the engine a plaintext offer as coming from the channel's peer.
   void pass_offer(Datagram::Head head, const Channel& channel, std::uint64_t now_ns);
   // These two handle a plaintext frame, where sealing is optional and where it is required.
-  bool take_clear(Datagram::Head head, std::uint64_t now_ns);
+  bool handle_clear(Datagram::Head head, std::uint64_t now_ns);
   void refuse_clear(const Datagram::Head& head, std::uint64_t now_ns);
   // Starts a handshake with the frame's sender, and queues the frame if `keeps` is set. Returns
   // false if handshakes have failed for too long.
@@ -84,8 +84,8 @@ class Channels final : Access::Registry {
   // handshakes.cpp
   void send_hello(const Id& to, SealLink& link, std::uint64_t offer, std::uint64_t pause_ns,
                   std::uint64_t now_ns);
-  void take_hello(const Received& in, std::uint64_t now_ns);
-  void take_welcome(const Received& in, std::uint32_t number, std::uint64_t now_ns);
+  void handle_hello(const Received& in, std::uint64_t now_ns);
+  void handle_welcome(const Received& in, std::uint32_t number, std::uint64_t now_ns);
   // Verifies the peer's handshake payload. Counts a failure, and then returns nullopt.
   std::optional<Introduction> authenticate(std::string_view payload, const Key& key,
                                            const Received& in, std::uint64_t now_ns);

@@ -19,9 +19,9 @@ std::atomic<int> libcrypto_users = 0;
 std::atomic<bool> libcrypto_is_gone = false;
 
 [[maybe_unused]] void end_libcrypto() {
-  constexpr int kMostMs = 1000;  // a child of fork() may count a thread that it does not have
+  constexpr int kMaxMs = 1000;  // a child of fork() may count a thread that it does not have
   libcrypto_is_gone = true;
-  for (int waited_ms = 0; libcrypto_users != 0 && waited_ms < kMostMs; ++waited_ms)
+  for (int waited_ms = 0; libcrypto_users != 0 && waited_ms < kMaxMs; ++waited_ms)
     std::this_thread::sleep_for(std::chrono::milliseconds(1));
 }
 

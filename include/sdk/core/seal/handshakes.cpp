@@ -124,7 +124,7 @@ std::optional<Introduction> Channels::authenticate(std::string_view payload, con
   return std::nullopt;
 }
 
-void Channels::take_hello(const Received& in, std::uint64_t now_ns) {
+void Channels::handle_hello(const Received& in, std::uint64_t now_ns) {
   const Id& from = in.envelope.source;
   Counters& tally = engine_.tally();
   const auto hello = noise::read_hello(handshake_in(in));
@@ -161,7 +161,7 @@ void Channels::take_hello(const Received& in, std::uint64_t now_ns) {
   links_.use(from, now_ns).add_unopened(std::move(channel));
 }
 
-void Channels::take_welcome(const Received& in, std::uint32_t number, std::uint64_t now_ns) {
+void Channels::handle_welcome(const Received& in, std::uint32_t number, std::uint64_t now_ns) {
   const Id& from = in.envelope.source;
   Counters& tally = engine_.tally();
   SealLink* link = links_.find(from);

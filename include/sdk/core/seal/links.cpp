@@ -6,10 +6,10 @@
 namespace sluice::agentlib {
 namespace {
 
-constexpr std::size_t kMostChannels = 3;  // of each kind
+constexpr std::size_t kMaxChannels = 3;  // of each kind
 
 void add_newest(std::vector<Channel>& channels, Channel channel) {
-  if (channels.size() == kMostChannels) channels.erase(channels.begin());
+  if (channels.size() == kMaxChannels) channels.erase(channels.begin());
   channels.push_back(std::move(channel));
 }
 
@@ -45,13 +45,13 @@ Channel& SealLink::add_open(Channel channel) {
 }
 
 void SealLink::keep(const Datagram::Head& head) {
-  constexpr std::size_t kMostKept = 64;
+  constexpr std::size_t kMaxKept = 64;
   const auto known = std::ranges::find_if(kept, [&](const Datagram::Head& one) {
     return one.frame.transfer == head.frame.transfer && one.frame.packet == head.frame.packet;
   });
   if (known != kept.end()) {
     *known = head;
-  } else if (kept.size() < kMostKept) {
+  } else if (kept.size() < kMaxKept) {
     kept.push_back(head);
   }
 }
@@ -78,7 +78,7 @@ SealLink* SealLinks::find(const Id& agent) noexcept {
 SealLink& SealLinks::use(const Id& agent, std::uint64_t now_ns) {
   SealLink* link = find(agent);
   if (link == nullptr) {
-    if (newest_.size() == kMostUnopened) {
+    if (newest_.size() == kMaxUnopened) {
       const auto oldest = links_.find(newest_.pop());
       if (oldest != links_.end() && oldest->second.open.empty()) links_.erase(oldest);
     }

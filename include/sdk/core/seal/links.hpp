@@ -41,7 +41,7 @@ struct SealLink {
   // Returns the channel for sending, which is the newest open one, or null if that has expired.
   Channel* sender(std::uint64_t now_ns) noexcept {
     const bool holds =
-        !open.empty() && now_ns < open.back().end_ns && open.back().sent < Channel::kMostCount;
+        !open.empty() && now_ns < open.back().end_ns && open.back().sent < Channel::kMaxCount;
     return holds ? &open.back() : nullptr;
   }
   // Finds a channel, open or not, by this agent's number.
@@ -72,7 +72,7 @@ struct SealLink {
 // The links of one agent, by the id of the peer.
 class SealLinks {
  public:
-  static constexpr std::size_t kMostUnopened = 1024;
+  static constexpr std::size_t kMaxUnopened = 1024;
 
   bool empty() const noexcept { return links_.empty(); }
   std::size_t size() const noexcept { return links_.size(); }

@@ -53,7 +53,7 @@ std::string VoucherKeeper::introduce(const HandshakeTerms& terms) const {
 
 std::expected<VoucherKeeper::Claims, HandshakeError> VoucherKeeper::check_voucher(
     std::string_view bytes, const Key& key, std::uint16_t tenant, std::uint64_t now_s) {
-  constexpr std::size_t kMostChecked = 256;
+  constexpr std::size_t kMaxChecked = 256;
   constexpr const char* kForged = "the other agent's voucher (certificate) is not valid";
   const auto voucher = agent::read_voucher(bytes);
   if (!voucher) return reject(kForged);
@@ -79,7 +79,7 @@ std::expected<VoucherKeeper::Claims, HandshakeError> VoucherKeeper::check_vouche
   auto claims = agent::read_claims(voucher->claims);
   if (!claims) return reject(kForged);
   claims->key = voucher->key;  // A pass need not state its key.
-  if (checked_.size() == kMostChecked) checked_.clear();
+  if (checked_.size() == kMaxChecked) checked_.clear();
   return checked_[hash] = std::make_shared<const agent::PassClaims>(std::move(*claims));
 }
 

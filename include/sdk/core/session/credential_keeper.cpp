@@ -79,7 +79,7 @@ void CredentialKeeper::swap() {
 bool CredentialKeeper::poll(std::uint64_t now_ns, std::uint64_t epoch_s) {
   poll_ns_ = now_ns + kLookNs;
   if (file_.has_changed() && read_file()) return true;
-  if (const auto problem = file_.take_problem()) {
+  if (const auto problem = file_.pop_problem()) {
     warning_ =
         file_.path() + " has changed, but the agent keeps its earlier token or pass: " + *problem;
   }

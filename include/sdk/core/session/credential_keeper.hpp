@@ -46,13 +46,13 @@ class CredentialKeeper {
   // Puts a pass on trial. Unlike one from the file, it is forgotten if the router refuses it.
   Status offer(agent::Pass pass);
   // Returns the router's decision about the last offered pass, once.
-  std::optional<Status> take_outcome() { return std::exchange(outcome_, std::nullopt); }
+  std::optional<Status> pop_outcome() { return std::exchange(outcome_, std::nullopt); }
   // Call these with the first router's answer to a registration with the credential in use.
   // refused() returns true if another one is in use now, and should be tried at once.
   void accepted(bool is_of_previous_key, std::uint64_t now_ns);
   bool refused(const Error& why);
   // Returns the pending warning for the program, once, for example that the pass expires soon.
-  std::optional<std::string> take_warning() { return std::exchange(warning_, std::nullopt); }
+  std::optional<std::string> pop_warning() { return std::exchange(warning_, std::nullopt); }
 
  private:
   struct Credential {

@@ -36,10 +36,10 @@ class FollowedFile {
   }
   // Returns whether the file existed at the last call of has_changed().
   bool was_there() const noexcept { return seen_.has_value(); }
-  // Stores why the file cannot be used. The file may be half written, so take_problem() returns the
+  // Stores why the file cannot be used. The file may be half written, so pop_problem() returns the
   // reason only if the next check finds no change.
   void set_problem(std::string why) { problem_ = std::move(why); }
-  std::optional<std::string> take_problem() {
+  std::optional<std::string> pop_problem() {
     if (!is_settled_ || problem_.empty()) return std::nullopt;
     return std::exchange(problem_, {});
   }

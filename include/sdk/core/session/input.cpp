@@ -17,7 +17,7 @@ constexpr std::uint64_t kWrongClockNs = 2 * kNsPerSecond;
 
 // Limits of the wait that a busy router may ask for.
 constexpr std::uint64_t kLeastBusyNs = 50 * kNsPerMs;
-constexpr std::uint64_t kMostBusyNs = 120 * kNsPerSecond;
+constexpr std::uint64_t kMaxBusyNs = 120 * kNsPerSecond;
 
 // Limits of the wait before the session asks again for the state of its selectors.
 constexpr std::uint64_t kMinStateRetryNs = 250 * kNsPerMs;
@@ -98,7 +98,7 @@ bool Session::tries_otherwise(const RegisterReply& reply, std::uint64_t now_ns) 
 
 void Session::take_registration(const ReceivedReply& reply, std::uint64_t now_ns) {
   responses_.answered(reply.from);
-  if (selection_.take_copy_reply(reply, reply.sequence, now_ns)) return;
+  if (selection_.handle_copy_reply(reply, reply.sequence, now_ns)) return;
   store_ticket(reply, now_ns);
   if (reply.standby || reply.from != target()) {
     take_standby_reply(reply, now_ns);
@@ -112,19 +112,19 @@ void Session::take_registration(const ReceivedReply& reply, std::uint64_t now_ns
 // Only the first router decides about the capabilities or the credential on trial.
 void Session::take_standby_reply(const ReceivedReply& reply, std::uint64_t now_ns) {
   if (reply.is_ok()) {
-    selection_.take_acceptance(reply.from, reply, answer_in(reply), is_leaving_, now_ns);
+    selection_.handle_acceptance(reply.from, reply, answer_in(reply), is_leaving_, now_ns);
     // The reply has postponed the next registration, which must not delay an unsent change.
     if (reply.from == selection_.standby() && tickets_.lacks_changes(reply.from))
       selection_.come_back(reply.from, 0, now_ns);
   } else if (is_current(reply) && is_trial_decided() && !credential_.is_on_trial()) {
-    selection_.take_answer(reply.from, answer_in(reply), now_ns);
+    selection_.handle_answer(reply.from, answer_in(reply), now_ns);
   }
 }
 
 void Session::take_acceptance(const ReceivedReply& reply, std::uint64_t now_ns) {
   if (is_current(reply)) credential_.accepted(reply.previous_key, now_ns);
   if (answers_last_sent(reply)) confirmed_ = asked_changes_;
-  selection_.take_acceptance(reply.from, reply, answer_in(reply), is_leaving_, now_ns);
+  selection_.handle_acceptance(reply.from, reply, answer_in(reply), is_leaving_, now_ns);
   renew_if_superseded(reply.from, now_ns);
   if (asked_changes_ != changes_) renew(now_ns);  // The last change has not been sent yet.
   responses_.accepted();
@@ -150,7 +150,7 @@ void Session::await_selector_state(const ReceivedReply& reply, std::uint64_t now
 void Session::take_refusal(const ReceivedReply& reply, std::uint64_t now_ns) {
   // The router may still accept a registration that differs from the refused one.
   if (!is_current(reply) || tries_otherwise(reply, now_ns)) return;
-  selection_.take_answer(reply.from, answer_in(reply), now_ns);
+  selection_.handle_answer(reply.from, answer_in(reply), now_ns);
   // If the next router is draining too, the first one still serves the agent.
   const bool is_unavailable = reply.status == std::to_underlying(agent::Refusal::kUnavailable);
   if (is_unavailable && reply.leaving && is_registered() && reply.from != router()) return;
@@ -242,19 +242,19 @@ void Session::take_heartbeat_reply(std::size_t router, const Envelope& envelope,
   if (reply.state == HeartbeatState::kBusy) return take_busy(router, wait_ns, now_ns);
   if (!tickets_.is_valid(router, now_ns)) return;  // a registration is on its way
   if (wait_ns != 0) tickets_.ends_in(router, wait_ns, now_ns);
-  selection_.take_answer(router,
-                         {.accepted = true,
-                          .standby = tickets_.is_standby(router),
-                          .leaving = reply.leaving,
-                          .heartbeat_ns = heartbeat_ns_},
-                         now_ns);
+  selection_.handle_answer(router,
+                           {.accepted = true,
+                            .standby = tickets_.is_standby(router),
+                            .leaving = reply.leaving,
+                            .heartbeat_ns = heartbeat_ns_},
+                           now_ns);
   if (!tickets_.is_standby(router)) renew_if_superseded(router, now_ns);
   if (reply.state == HeartbeatState::kRenewed) heard(router, now_ns);
 }
 
 // Short heartbeats keep the lease while the registration waits, if there is a ticket.
 void Session::take_busy(std::size_t router, std::uint64_t wait_ns, std::uint64_t now_ns) {
-  wait_ns = selection_.between(std::clamp(wait_ns, kLeastBusyNs, kMostBusyNs), 100, 110);
+  wait_ns = selection_.between(std::clamp(wait_ns, kLeastBusyNs, kMaxBusyNs), 100, 110);
   tickets_.register_at(router, now_ns + wait_ns);
   const bool is_standby = router != selection_.target();
   const bool beats = tickets_.is_valid(router, now_ns) && tickets_.is_standby(router) == is_standby;

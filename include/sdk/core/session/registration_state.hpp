@@ -29,7 +29,7 @@ class RegistrationState {
   std::uint64_t refusals() const noexcept { return refusals_; }
   // Returns true once after an acceptance that follows note_denied_message(). The caller must then
   // send its messages again.
-  bool take_repaired() noexcept { return std::exchange(is_repaired_, false); }
+  bool pop_repaired() noexcept { return std::exchange(is_repaired_, false); }
 
   void note_acceptance() noexcept {
     is_repaired_ = is_repaired_ || needs_repair();
@@ -73,7 +73,7 @@ class RegistrationState {
   std::variant<Starting, Registered, Repairing, Refused> state_;
   std::optional<Error> error_;
   std::uint64_t refusals_ = 0;
-  bool is_repaired_ = false;  // See take_repaired().
+  bool is_repaired_ = false;  // See pop_repaired().
 };
 
 }  // namespace sluice::agentlib

@@ -149,14 +149,15 @@ SelectorCopy* RouterSelection::due_copy(std::uint64_t now_ns) noexcept {
 
 // ---- Input.
 
-bool RouterSelection::take_copy_reply(const RegisterReply& reply, std::uint32_t sequence,
-                                      std::uint64_t now_ns) {
+bool RouterSelection::handle_copy_reply(const RegisterReply& reply, std::uint32_t sequence,
+                                        std::uint64_t now_ns) {
   auto* preparation = std::get_if<Preparation>(&move_);
   return preparation != nullptr && preparation->copy.take(reply, sequence, now_ns);
 }
 
 // A move that begins with a positive answer is planned, because the first router still works.
-void RouterSelection::take_answer(std::size_t router, const Answer& answer, std::uint64_t now_ns) {
+void RouterSelection::handle_answer(std::size_t router, const Answer& answer,
+                                    std::uint64_t now_ns) {
   const std::size_t previous_first = first();
   const bool was_at_first = !registers_elsewhere();
   failover_.answered(router, answer, now_ns);
@@ -164,8 +165,9 @@ void RouterSelection::take_answer(std::size_t router, const Answer& answer, std:
     begin_planned_move(router == previous_first ? now_ns + answer.heartbeat_ns : now_ns, now_ns);
 }
 
-void RouterSelection::take_acceptance(std::size_t router, const RegisterReply& reply,
-                                      const Answer& answer, bool is_closing, std::uint64_t now_ns) {
+void RouterSelection::handle_acceptance(std::size_t router, const RegisterReply& reply,
+                                        const Answer& answer, bool is_closing,
+                                        std::uint64_t now_ns) {
   if (!reply.standby && router == target()) {
     const bool is_cut_off = reply.leaving && reply.alone;
     if (is_cut_off && !first_router_.is_cut_off) selectors_.note_gap();
@@ -179,7 +181,7 @@ void RouterSelection::take_acceptance(std::size_t router, const RegisterReply& r
   failover_.prefer(may_return ? std::optional(preferred_) : std::nullopt);
 
   const std::size_t previous_first = first();
-  take_answer(router, answer, now_ns);
+  handle_answer(router, answer, now_ns);
   if (first() == previous_first) return;
   const CompleteCopy* prepared = std::holds_alternative<Switch>(move_) ? complete_copy() : nullptr;
   const bool has_selectors = prepared != nullptr && prepared->copy.router() == first();

@@ -152,13 +152,13 @@ class RouterSelection final : public RenewalSchedule {
   // ---- Input. One of these functions handles each reply.
 
   // Handles the reply to a part of the copy. Returns false, without any effect, for other replies.
-  bool take_copy_reply(const RegisterReply& reply, std::uint32_t sequence, std::uint64_t now_ns);
+  bool handle_copy_reply(const RegisterReply& reply, std::uint32_t sequence, std::uint64_t now_ns);
   // Handles a refusal or the answer to a heartbeat, which may begin or end a move.
-  void take_answer(std::size_t router, const Answer& answer, std::uint64_t now_ns);
+  void handle_answer(std::size_t router, const Answer& answer, std::uint64_t now_ns);
   // Does the same for an accepted registration, and learns whether the agent may return, which a
   // closing agent never does. Tells the selectors if the first router has changed or is cut off.
-  void take_acceptance(std::size_t router, const RegisterReply& reply, const Answer& answer,
-                       bool is_closing, std::uint64_t now_ns);
+  void handle_acceptance(std::size_t router, const RegisterReply& reply, const Answer& answer,
+                         bool is_closing, std::uint64_t now_ns);
 
  private:
   // A copy of the selectors that is in progress.

@@ -71,7 +71,7 @@ Selectors::OperationId Selectors::search(std::vector<Id> selectors, std::uint64_
   return last_id_;
 }
 
-std::optional<Selectors::Outcome> Selectors::take_outcome(OperationId id) {
+std::optional<Selectors::Outcome> Selectors::pop_outcome(OperationId id) {
   auto ended = outcomes_.extract(id);
   return ended.empty() ? std::nullopt : std::optional(std::move(ended.mapped()));
 }
@@ -209,10 +209,10 @@ std::optional<Selectors::Request> Selectors::next_part(std::size_t room, std::ui
     part_.reset();
     const agent::SelectorReport too_long{std::to_underlying(agent::Refusal::kBadRequest)};
     std::ignore = sync_.answered(too_long);  // as if the router had refused the part
-    take_refusal({ErrorCode::kInvalidArgument,
-                  "a selector does not fit into one datagram with the names of this agent's "
-                  "capabilities; use shorter ones, or several agents"},
-                 now_ns);
+    handle_refusal({ErrorCode::kInvalidArgument,
+                    "a selector does not fit into one datagram with the names of this agent's "
+                    "capabilities; use shorter ones, or several agents"},
+                   now_ns);
   }
 }
 
@@ -236,14 +236,14 @@ void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::ui
                                            "(content-based subscriptions)",
                                            ErrorSource::kRemote);
   follow_gap();
-  if (!ok) return take_refusal(ok.error(), now_ns);
+  if (!ok) return handle_refusal(ok.error(), now_ns);
   sync_.set_next(now_ns);
   has_told_problem_ = has_told_problem_ && sync_.has_work();
   for (Change& change : changes_)
     change.progress_ns = now_ns;
 }
 
-void Selectors::take_refusal(const Error& error, std::uint64_t now_ns) {
+void Selectors::handle_refusal(const Error& error, std::uint64_t now_ns) {
   count_gap();
   if (error.retryable()) {  // the router is still reading its store, or cannot write to it
     if (is_changing_) changes_.front().refusal = error;

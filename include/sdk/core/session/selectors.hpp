@@ -42,7 +42,7 @@ class Selectors {
 
   // An operation fails at its deadline, or after this time without progress.
   static constexpr std::uint64_t kPatienceNs = 10 * kNsPerSecond;
-  // These two start an operation, whose result comes from take_outcome(). A failed change is
+  // These two start an operation, whose result comes from pop_outcome(). A failed change is
   // undone.
   OperationId change(agent::SelectorChanges changes, std::uint64_t deadline_ns,
                      std::uint64_t now_ns);
@@ -68,16 +68,16 @@ class Selectors {
   // Sets how many bytes the agent's pass takes in each request.
   void set_pass_bytes(std::size_t bytes) noexcept { pass_bytes_ = bytes; }
   // Returns the outcome of an operation that has ended, once.
-  std::optional<Outcome> take_outcome(OperationId id);
+  std::optional<Outcome> pop_outcome(OperationId id);
   bool has_outcomes() const noexcept { return !outcomes_.empty(); }
   // Returns whether the agent has any selectors, confirmed or not.
   bool wants_any() const noexcept { return sync_.size() != 0; }
   // Returns why the router refuses to restore selectors that were confirmed earlier, once.
-  std::optional<Error> take_problem() { return std::exchange(problem_, std::nullopt); }
+  std::optional<Error> pop_problem() { return std::exchange(problem_, std::nullopt); }
   // Returns how often confirmed selectors have been out of effect since the last call. A gap counts
   // when it ends, so that a program which then reloads its state misses nothing more. It counts
   // earlier if the router refuses the selectors or the agent closes.
-  std::uint64_t take_gaps() noexcept { return std::exchange(gaps_, 0); }
+  std::uint64_t pop_gaps() noexcept { return std::exchange(gaps_, 0); }
 
   // ---- for the session
 
@@ -144,7 +144,7 @@ class Selectors {
   void fail_change(const Error& error);
   std::optional<Request> next_part(std::size_t room, std::uint32_t& sequence, std::uint64_t now_ns);
   std::optional<Request> next_question(std::uint32_t& sequence, std::uint64_t now_ns);
-  void take_refusal(const Error& error, std::uint64_t now_ns);
+  void handle_refusal(const Error& error, std::uint64_t now_ns);
   void set_due(bool is_registered);
   // Opens a gap while the selectors are being replaced, and closes it once the router has them all.
   void follow_gap() noexcept;

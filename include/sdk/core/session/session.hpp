@@ -88,7 +88,7 @@ class Session {
     if (router == selection_.first()) return_path_.heard(now_ns);
   }
   // Whether the agent has registered again since the last call, after its messages were denied.
-  bool take_repaired() noexcept { return state_.take_repaired(); }
+  bool take_repaired() noexcept { return state_.pop_repaired(); }
   // Once the agent is registered, this is later than any request of an earlier program.
   std::uint64_t last_request_ns() const noexcept { return clock_.last_ns(); }
   const ReportTerms& report_terms() const noexcept { return report_terms_; }
@@ -98,12 +98,12 @@ class Session {
   // Whether the agent seals if its tenant does.
   bool seals() const noexcept { return credential_.has_pass() && identity_.payload_keys.empty(); }
   Selectors& selectors() noexcept { return selectors_; }
-  std::optional<std::string> take_credential_warning() { return credential_.take_warning(); }
+  std::optional<std::string> take_credential_warning() { return credential_.pop_warning(); }
   // Registers with a new pass. If the router refuses it, the earlier one stays. Fails at once if it
   // is not for this agent.
   Status offer_pass(agent::Pass pass, std::uint64_t now_ns);
   // Returns the router's decision about the pass that was offered last, once.
-  std::optional<Status> take_pass_outcome() { return credential_.take_outcome(); }
+  std::optional<Status> take_pass_outcome() { return credential_.pop_outcome(); }
 
   // Offers a capability. The router knows it when confirmed() has reached the returned number.
   Result<std::uint64_t> serve(const std::string& capability, std::uint64_t now_ns);

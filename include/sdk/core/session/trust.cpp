@@ -60,11 +60,11 @@ void TrustKeeper::ask_after(Entry& entry, std::uint64_t pause_ns, std::uint64_t 
 }
 
 void TrustKeeper::want(std::uint16_t tenant, std::uint64_t now_ns) {
-  constexpr std::ptrdiff_t kMostUnknown = 16;
+  constexpr std::ptrdiff_t kMaxUnknown = 16;
   if (entries_.empty()) return;  // it is not registered yet, or does not seal
   const auto entry = std::ranges::find(entries_, tenant, &Entry::tenant);
   if (entry != entries_.end()) return ask_after(*entry, kNsPerSecond, now_ns);
-  if (std::ranges::count_if(entries_, [](const Entry& one) { return !one.trust; }) < kMostUnknown)
+  if (std::ranges::count_if(entries_, [](const Entry& one) { return !one.trust; }) < kMaxUnknown)
     entries_.push_back({.tenant = tenant, .trust = {}, .due_ns = now_ns, .questions = {}});
 }
 
@@ -92,14 +92,14 @@ std::optional<std::uint16_t> TrustKeeper::next(std::uint64_t now_ns) {
 
 void TrustKeeper::asked(std::uint16_t tenant, std::uint32_t sequence, std::string mac,
                         const agent::Pass& pass) {
-  constexpr std::size_t kMostQuestions = 4;
+  constexpr std::size_t kMaxQuestions = 4;
   if (signing_pass_ != pass) {
     signing_pass_ = pass;
     for (Entry& entry : entries_)
       entry.questions.clear();
   }
   std::vector<Question>& questions = std::ranges::find(entries_, tenant, &Entry::tenant)->questions;
-  if (questions.size() == kMostQuestions) questions.erase(questions.begin());
+  if (questions.size() == kMaxQuestions) questions.erase(questions.begin());
   questions.push_back({sequence, std::move(mac)});
 }
 
@@ -117,7 +117,7 @@ bool TrustKeeper::take(const ResolveReply& reply, std::uint32_t sequence, std::u
                            CRYPTO_memcmp(reply.trust_mac.data(), mac.data(), mac.size()) == 0;
     auto trust = is_proven ? read_trust(reply.trust) : std::nullopt;
     if (!trust || trust->tenant != entry.tenant) return true;
-    if (is_own) take_own(*trust);
+    if (is_own) handle_own(*trust);
     entry.trust = std::move(trust);
     entry.answered_ns = now_ns;
     entry.due_ns = now_ns + 25 * kMinuteNs + spread_ % (5 * kMinuteNs);
@@ -128,7 +128,7 @@ bool TrustKeeper::take(const ResolveReply& reply, std::uint32_t sequence, std::u
   return false;
 }
 
-void TrustKeeper::take_own(const TenantTrust& trust) {
+void TrustKeeper::handle_own(const TenantTrust& trust) {
   proven_ = trust.seal;
   vouched_ = trust.voucher.empty() ? std::nullopt : signing_pass_;
   pending_until_ns_ = 0;

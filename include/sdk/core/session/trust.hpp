@@ -70,7 +70,7 @@ class TrustKeeper {
   // Schedules the next request for `pause_ns` after the last one, unless it is due earlier.
   void ask_after(Entry& entry, std::uint64_t pause_ns, std::uint64_t now_ns) noexcept;
   // Handles an authenticated reply about the agent's own tenant.
-  void take_own(const TenantTrust& trust);
+  void handle_own(const TenantTrust& trust);
 
   std::uint16_t own_tenant_;
   std::uint64_t spread_;

@@ -94,7 +94,7 @@ class Move {
       if (!dispatcher_->is_awaited() && std::ranges::none_of(outcomes_, is_open)) break;
     conditions_ = {};
     run(30);
-    std::uint64_t failures = dispatcher_->take_unconfirmed();
+    std::uint64_t failures = dispatcher_->pop_unconfirmed();
     for (const Net::Outcome* one : outcomes_)
       failures += is_open(one) || one->failure.reason != SLUICE_OK ? 1 : 0;
     return failures;

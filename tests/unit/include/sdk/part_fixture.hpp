@@ -37,7 +37,7 @@ class PartFixture : public testing::Test {
   Peer& add_peer(std::uint8_t number) {
     Peer& added = *transport_.peers().find_or_add(Id{{number}}, now_ns_);
     added.set_incarnation(number);
-    added.take_features(inputs_.options.features);
+    added.handle_features(inputs_.options.features);
     return added;
   }
   // Returns a datagram from `peer_`, which is valid until the next call.

@@ -76,7 +76,7 @@ TEST(Records, StayInOrderOnABadNetwork) {
     for (int n = 0; n < 400; ++n)
       w.publish(w.world.random()() % 8 != 0, w.world.random()() % 40 == 0 ? 70'000 : 100);
     w.wait();
-    EXPECT_EQ(w.dispatcher.take_unconfirmed(), 0U);
+    EXPECT_EQ(w.dispatcher.pop_unconfirmed(), 0U);
     for (const std::size_t agent : {1U, 2U}) {
       ASSERT_EQ(w.got[agent], w.all()) << "seed " << seed;
       EXPECT_EQ(w.world[agent].status().memory, 0U);
@@ -239,13 +239,13 @@ TEST(Records, MembersOfAGroupTakeTurnsAndStandInForEachOther) {
   EXPECT_EQ(publish_ten(), std::pair(5UZ, 5UZ));
   w.world[1].drain(w.world.now_ns, w.world.now_ns);
   EXPECT_EQ(publish_ten(), std::pair(5UZ, 15UZ));
-  EXPECT_EQ(w.dispatcher.take_unconfirmed(), 0U);
+  EXPECT_EQ(w.dispatcher.pop_unconfirmed(), 0U);
   w.world.start(1);
   w.run(kNsPerSecond);
   EXPECT_GE(publish_ten().first, 9U);
   w.world.stop(2);
   publish_ten();
-  EXPECT_EQ(w.dispatcher.take_unconfirmed(), 1U) << "The dead member may have received this one.";
+  EXPECT_EQ(w.dispatcher.pop_unconfirmed(), 1U) << "The dead member may have received this one.";
 }
 
 TEST(Records, TheBacklogOfAClosingMemberGoesToOneThatHasJoinedSince) {

@@ -42,12 +42,12 @@ TEST(RegistrationStateTest, ReportsARepairOnceEvenAfterRefusals) {
     EXPECT_TRUE(state.is_registered());
     for (int i = 0; i < refusals; ++i)
       state.note_refusal(error("not ready"), false);
-    EXPECT_FALSE(state.take_repaired());
+    EXPECT_FALSE(state.pop_repaired());
     state.note_acceptance();
     state.note_acceptance();
-    EXPECT_TRUE(state.take_repaired());
+    EXPECT_TRUE(state.pop_repaired());
     state.note_acceptance();
-    EXPECT_FALSE(state.take_repaired());
+    EXPECT_FALSE(state.pop_repaired());
   }
 }
 
@@ -56,7 +56,7 @@ TEST(RegistrationStateTest, IgnoresADeniedMessageOfAnUnregisteredAgent) {
   state.note_denied_message();
   EXPECT_FALSE(state.is_registered());
   state.note_acceptance();
-  EXPECT_FALSE(state.take_repaired());
+  EXPECT_FALSE(state.pop_repaired());
 }
 
 }  // namespace sluice::agentlib::registration_state_test

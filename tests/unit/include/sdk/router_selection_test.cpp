@@ -21,8 +21,8 @@ class RouterSelectionTest : public ::testing::Test {
               std::optional<std::uint32_t> sequence = std::nullopt) {
     responses_.asked(router);
     responses_.answered(router);
-    selection_.take_acceptance(router, reply, {true, reply.standby, reply.leaving, kNsPerSecond},
-                               is_closing_, now_ns_);
+    selection_.handle_acceptance(router, reply, {true, reply.standby, reply.leaving, kNsPerSecond},
+                                 is_closing_, now_ns_);
     ++sequence_;
     if (!reply.standby) {
       selectors_.take(reply, sequence.value_or(sequence_), sequence_, now_ns_);
@@ -92,7 +92,7 @@ TEST_F(RouterSelectionTest, SwitchesAtOnceWithoutSelectors) {
 
 TEST_F(RouterSelectionTest, StaysIfTheNextRouterRefusesTheAgent) {
   accept(0, {.leaving = true});
-  selection_.take_answer(1, {.accepted = false}, now_ns_);
+  selection_.handle_answer(1, {.accepted = false}, now_ns_);
   EXPECT_EQ(selection_.state(), State::kStaying);
   EXPECT_TRUE(selection_.is_settled());
   wait(0);
@@ -133,7 +133,7 @@ TEST_F(RouterSelectionTest, AReturnPassesThroughAllStates) {
 TEST_F(RouterSelectionTest, TheDelayBeginsAgainIfThePreferredRouterFails) {
   await_return();
   wait(3);
-  selection_.take_answer(0, {.accepted = false, .standby = true}, now_ns_);
+  selection_.handle_answer(0, {.accepted = false, .standby = true}, now_ns_);
   EXPECT_EQ(selection_.state(), State::kSeekingPreferred);
   accept(0, {.failback = true, .standby = true});
   EXPECT_EQ(selection_.state(), State::kAwaitingReturn);
@@ -154,7 +154,7 @@ TEST_F(RouterSelectionTest, DisablingFailbackEndsTheWaitForAReturn) {
 
 TEST_F(RouterSelectionTest, SeeksThePreferredRouterAgainAfterARefusedReturn) {
   fail_and_recover({.failback = true});
-  selection_.take_answer(0, {.accepted = false}, now_ns_);
+  selection_.handle_answer(0, {.accepted = false}, now_ns_);
   EXPECT_EQ(selection_.state(), State::kSeekingPreferred);
 }
 
@@ -163,7 +163,7 @@ TEST_F(RouterSelectionTest, ARefusedSwitchBecomesAFailoverToAThirdRouter) {
   responses_.renumber(list);
   selection_.set_routers(list, 1, true, now_ns_);
   EXPECT_EQ(selection_.state(), State::kSwitching);
-  selection_.take_answer(1, {.accepted = false}, now_ns_);
+  selection_.handle_answer(1, {.accepted = false}, now_ns_);
   EXPECT_EQ(selection_.state(), State::kFailingOver);
   EXPECT_EQ(selection_.target(), 2U);
 }
@@ -219,7 +219,7 @@ class SubscriberMoveTest : public RouterSelectionTest {
     EXPECT_EQ(selection_.due_copy(now_ns_), nullptr);
     stored_.status = std::to_underlying(refusal);
     const RegisterReply reply{.standby = true, .selectors = stored_};
-    EXPECT_TRUE(selection_.take_copy_reply(reply, sequence_, now_ns_));
+    EXPECT_TRUE(selection_.handle_copy_reply(reply, sequence_, now_ns_));
     wait(0);
   }
   void drain_and_copy() {
@@ -252,7 +252,7 @@ TEST_F(SubscriberMoveTest, PassesThroughAllStatesWithoutAGap) {
   accept(1, {.selectors = stored_});
   EXPECT_EQ(selection_.state(), State::kStaying);
   EXPECT_FALSE(selectors_.wanted().has_work());
-  EXPECT_EQ(selectors_.take_gaps(), 0U);
+  EXPECT_EQ(selectors_.pop_gaps(), 0U);
 }
 
 TEST_F(SubscriberMoveTest, AReplyFromBeforeTheEndOfTheCopyConfirmsNothing) {
@@ -267,7 +267,7 @@ TEST_F(SubscriberMoveTest, AFailureBeforeTheConfirmationIsAFailoverWithAGap) {
   wait(0);
   EXPECT_EQ(selection_.state(), State::kFailingOver);
   accept(1, {.selectors = stored_});
-  EXPECT_EQ(selectors_.take_gaps(), 1U);
+  EXPECT_EQ(selectors_.pop_gaps(), 1U);
 }
 
 TEST_F(SubscriberMoveTest, AFailureDuringTheCopyIsAFailoverAtOnce) {
@@ -284,7 +284,7 @@ TEST_F(SubscriberMoveTest, AFailedSwitchEndsUnlessTheCopyIsConfirmedAgain) {
   for (int attempt = 0; attempt < 2; ++attempt) {
     accept(0, {.leaving = true});
     EXPECT_EQ(selection_.state(), State::kSwitching);
-    selection_.take_answer(1, {.accepted = false}, now_ns_);
+    selection_.handle_answer(1, {.accepted = false}, now_ns_);
     EXPECT_EQ(selection_.state(), State::kSwitchFailed);
     EXPECT_FALSE(selection_.is_settled());
   }

@@ -108,7 +108,7 @@ TEST_F(RunsTest, AMemberThatTheRouterLeavesOutGetsAtMostTheRestOfItsRun) {
   world_.withdraw(members_[0].agent, capability_.id);
   const std::size_t begun = members_[0].begun;
   call(200);
-  EXPECT_LT(members_[0].begun - begun, Runs::kMostCalls);
+  EXPECT_LT(members_[0].begun - begun, Runs::kMaxCalls);
 }
 
 TEST_F(RunsTest, AMemberThatEndsBetweenTwoCallsFailsNone) {

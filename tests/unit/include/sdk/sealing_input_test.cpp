@@ -168,7 +168,7 @@ TEST_F(SealedInput, AFloodOfHellosAndOffersFromEverywhere) {
     inject(offer);
   }
   EXPECT_EQ(web_.counter("dropped_handshake"), 3900U);
-  EXPECT_LE(pay_.driver.channels().links(), SealLinks::kMostUnopened + 1);
+  EXPECT_LE(pay_.driver.channels().links(), SealLinks::kMaxUnopened + 1);
   EXPECT_EQ(pay_.driver.engine().status().peers, 1U);
   // The flood has used up what strangers get, but not what this call needs.
   start("acme/prod/other/1", {"other"});

@@ -116,7 +116,7 @@ class SessionChangesTest : public ::testing::Test {
 
   Selectors::Outcome finish(Selectors::OperationId job) {
     for (int i = 0; i < 3000; ++i, run(10 * kMs))
-      if (auto outcome = session_->selectors().take_outcome(job)) return *outcome;
+      if (auto outcome = session_->selectors().pop_outcome(job)) return *outcome;
     return fail(ErrorCode::kInternal, "the job never ended");
   }
   Selectors::OperationId want(int first, int last, std::uint64_t deadline_ns = UINT64_MAX) {
@@ -399,7 +399,7 @@ TEST_F(FailbackTest, ASubscriberReturnsEvenIfTheCopyTakesManyHeartbeats) {
     run(kMs);
   EXPECT_EQ(routers_[0].selectors.size(), 3000U);
   EXPECT_EQ(router_later(), 0U);
-  EXPECT_EQ(session_->selectors().take_gaps(), 0U);
+  EXPECT_EQ(session_->selectors().pop_gaps(), 0U);
 }
 
 TEST_F(FailbackTest, ASubscriberMovesToARouterThatRefusesItsSelectorsOnlyIfItMust) {
@@ -433,9 +433,9 @@ TEST_F(SessionChangesTest, ARouterWithALowerLimitIsReportedAndGetsThemWhenTheyFi
   routers_[0].is_up = false;
   routers_[1].most_selectors = 200;
   run(20 * kS);
-  EXPECT_TRUE(session_->selectors().take_problem());
+  EXPECT_TRUE(session_->selectors().pop_problem());
   run(20 * kS);
-  EXPECT_FALSE(session_->selectors().take_problem());
+  EXPECT_FALSE(session_->selectors().pop_problem());
   EXPECT_TRUE(finish(
       session_->selectors().change({.add = {}, .remove = texts(200, 300)}, UINT64_MAX, now_ns_)));
   EXPECT_THAT(routers_[1].selectors, testing::UnorderedElementsAreArray(texts(0, 200)));
@@ -496,7 +496,7 @@ class SubscriberTest : public SessionChangesTest {
   }
   std::uint64_t gaps_later() {
     run(30 * kS);
-    return session_->selectors().take_gaps();
+    return session_->selectors().pop_gaps();
   }
 };
 
@@ -541,7 +541,7 @@ TEST_F(SubscriberTest, CountsAnExpiredLeaseOnceItsSelectorsAreBack) {
   routers_[0].selectors.clear();
   lose_every_ = 3;
   run(2 * kS);
-  EXPECT_EQ(session_->selectors().take_gaps(), 0U);
+  EXPECT_EQ(session_->selectors().pop_gaps(), 0U);
   EXPECT_EQ(gaps_later(), 1U);
   routers_[0].selectors.clear();
   EXPECT_TRUE(finish(want(300, 301)));

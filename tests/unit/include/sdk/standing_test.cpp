@@ -172,7 +172,7 @@ TEST_F(AgentStanding, TheFirstCallAfterARevocationLearnsOfIt) {
   Selectors& selectors = driver_->session().selectors();
   const auto job = selectors.search({Id{{1}}}, kNever, now_ns_);
   run(10);
-  const auto outcome = selectors.take_outcome(job).value_or(agent::Affected{});
+  const auto outcome = selectors.pop_outcome(job).value_or(agent::Affected{});
   ASSERT_FALSE(outcome);
   EXPECT_EQ(outcome.error().code(), ErrorCode::kPermissionDenied);
 }

@@ -22,7 +22,7 @@ class TransportPart : public PartFixture {
     ack.map.set(map);
     ack.credit.set(credit_kib);
     Sender::Arrived arrived;
-    PeerTransport::take_acknowledgement(peer_, {}, ack, now_ns_, arrived);
+    PeerTransport::handle_acknowledgement(peer_, {}, ack, now_ns_, arrived);
     return arrived.size();
   }
   // Receives a fragment of a message with six bytes.
@@ -118,8 +118,8 @@ TEST_F(TransportPart, AcknowledgesALongBurstWithSeveralFrames) {
 
 TEST_F(TransportPart, LowersTheDatagramSizeOncePerRejectedSizeAndForAWhile) {
   DatagramLimit& limit = transport_.size_limit();
-  limit.take_too_big(1472, now_ns_);
-  limit.take_too_big(1472, now_ns_);
+  limit.handle_too_big(1472, now_ns_);
+  limit.handle_too_big(1472, now_ns_);
   EXPECT_EQ(limit.datagram_bytes(), PathSize::kEthernet);
   limit.advance(now_ns_ + 600 * kNsPerSecond);
   EXPECT_EQ(limit.datagram_bytes(), 1472U);

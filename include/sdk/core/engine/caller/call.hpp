@@ -46,7 +46,7 @@ struct Buffering {};
 // The agent that the call has chosen.
 struct Receiver {
   Peer* peer = nullptr;
-  std::uint64_t transfer = 0;  // is 0 until the first piece is sent
+  std::uint64_t transfer = 0;  // is 0 until the first fragment is sent
   // The receiver's latest sign of life for this call: an acknowledgement, a reply fragment or a
   // list of open requests. It is 0 until the receiver has some of the message.
   std::uint64_t heard_ns = 0;
@@ -73,7 +73,7 @@ struct Attempts {
   // When the current wait for acceptance began. It starts again with each attempt, when the message
   // is handed to the transport, and when a replica answers that its handlers are occupied.
   std::uint64_t started_ns = 0;
-  std::uint64_t queued_ns = 0;   // Until then, the latest piece waited behind other messages.
+  std::uint64_t queued_ns = 0;   // Until then, the latest fragment waited behind other messages.
   std::uint64_t missing_ns = 0;  // since when routers find no route to the receiver, or 0
   // Counts busy and unauthorised answers, returns and retries. Each one lengthens the back-off, and
   // changes the routing key so that another replica is tried.

@@ -46,8 +46,8 @@ Failure failure_of(RefuseReason reason) {
 }  // namespace
 
 void CallErrors::note_name(const Id& destination, std::string_view text) {
-  constexpr std::size_t kMostNames = 10'000;
-  if (names_.size() >= kMostNames) names_.clear();
+  constexpr std::size_t kMaxNames = 10'000;
+  if (names_.size() >= kMaxNames) names_.clear();
   names_.insert_or_assign(destination, std::string(text));
 }
 
@@ -156,7 +156,7 @@ std::string CallErrors::cause_of(const Call& call) const {
   const bool is_sent = call.is<AwaitingReply>() && !call.upload;
   std::uint32_t too_long = call.peer() == nullptr ? 0 : call.peer()->sender().size().blocked();
   if (call.attempts.notice == NoticeReason::kTooBig && transport_.size_limit().is_exhausted()) {
-    too_long = PathSize::kLeast;  // The latest notice may be about the remainder of a piece.
+    too_long = PathSize::kLeast;  // The latest notice may be about the remainder of a fragment.
   }
   if (too_long != 0 && !is_sent) {
     return "datagrams of " + std::to_string(too_long) +

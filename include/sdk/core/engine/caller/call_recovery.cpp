@@ -11,15 +11,15 @@ namespace sluice::agentlib {
 
 // ---- Refusals.
 
-bool CallRecovery::take_refusal(Peer& peer, const Outgoing& message, const Frame& frame,
-                                std::uint64_t now_ns) {
+bool CallRecovery::handle_refusal(Peer& peer, const Outgoing& message, const Frame& frame,
+                                  std::uint64_t now_ns) {
   const auto reason = static_cast<RefuseReason>(frame.extra.get());
   const bool is_chunk = message.is_own_part();
   Call* call = is_chunk ? callee_of(peer).calls.find(message.transfer) : call_of(message);
   if (call == nullptr) return false;
   if (!is_chunk) call->attempts.was_busy = reason == RefuseReason::kBusy;
   if (reason == RefuseReason::kBusy) {  // The transport itself holds back chunks.
-    take_busy(*call, peer, frame, now_ns);
+    handle_busy(*call, peer, frame, now_ns);
     return true;
   }
   Failure failure = errors_.refusal_of(*call, frame);
@@ -39,7 +39,7 @@ bool CallRecovery::take_refusal(Peer& peer, const Outgoing& message, const Frame
 }
 
 // The transport sends the message again after a pause, unless the call has a better option.
-void CallRecovery::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void CallRecovery::handle_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   const RetryPolicy& retry = *call.options.retry;
   const bool is_at_work = frame.size.get() == kAtWorkSize;
   const bool is_leaving = frame.message_type.get() == busy_type::kLeaving;
@@ -83,26 +83,26 @@ void CallRecovery::hold_for_successor(Peer& peer, const Call& refused, std::uint
 
 // ---- Notices of routers.
 
-void CallRecovery::take_capability_notice(const Envelope& about, NoticeReason reason,
-                                          std::uint64_t now_ns) {
+void CallRecovery::handle_capability_notice(const Envelope& about, NoticeReason reason,
+                                            std::uint64_t now_ns) {
   if (Call* late = offers_.open().find_superseded_by_sequence(about.sequence.get()))
     late->attempts.may_have_run = false;
   Call* call = offers_.open().find_by_sequence(about.sequence.get());
   if (call == nullptr) return;
-  if (reason == NoticeReason::kRateLimited) transport_.take_rate_limit(about, now_ns);
+  if (reason == NoticeReason::kRateLimited) transport_.handle_rate_limit(about, now_ns);
   note_undelivered(*call, reason, now_ns);
 }
 
-void CallRecovery::take_offer_notice(const Envelope& about, NoticeReason reason,
-                                     std::uint64_t now_ns) {
+void CallRecovery::handle_offer_notice(const Envelope& about, NoticeReason reason,
+                                       std::uint64_t now_ns) {
   const Call* meant =
       offers_.open().find_by_sequence(static_cast<std::uint32_t>(about.routing_key.get() >> 32));
   for (Call* call : offers_.offered_to(about.destination))
     if (reason != NoticeReason::kRefused || call == meant) note_undelivered(*call, reason, now_ns);
 }
 
-void CallRecovery::take_piece_notice(Peer& peer, const Outgoing& message, NoticeReason reason,
-                                     std::uint64_t now_ns) {
+void CallRecovery::handle_fragment_notice(Peer& peer, const Outgoing& message, NoticeReason reason,
+                                          std::uint64_t now_ns) {
   Call* call = call_of(message);
   if (message.is_own_part() && !is_unroutable(reason))
     call = callee_of(peer).calls.find(message.transfer);  // A rule may refuse a later chunk.
@@ -184,8 +184,8 @@ void CallRecovery::fail_upload(Peer& peer, std::uint64_t transfer, std::uint64_t
               now_ns);
 }
 
-void CallRecovery::take_restart(Peer& peer, std::uint32_t first_new, const char* why,
-                                std::uint64_t now_ns) {
+void CallRecovery::handle_restart(Peer& peer, std::uint32_t first_new, const char* why,
+                                  std::uint64_t now_ns) {
   const std::uint64_t proof_due_ns =
       now_ns + std::max(kNsPerSecond, peer.sender().path().timeout_ns());
   const Sender::Arrived old = peer.sender().restart(first_new, proof_due_ns);

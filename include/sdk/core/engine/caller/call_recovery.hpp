@@ -16,18 +16,19 @@ class CallRecovery {
       : transport_(transport), errors_(errors), offers_(offers), calls_(calls) {}
 
   // Handles the peer's refusal of a message or chunk. Returns false if it belongs to no open call.
-  // A busy answer goes to take_busy(). A denial or a refused chunk fails the call, and other
+  // A busy answer goes to handle_busy(). A denial or a refused chunk fails the call, and other
   // reasons try another replica if that is safe.
-  bool take_refusal(Peer& peer, const Outgoing& message, const Frame& frame, std::uint64_t now_ns);
+  bool handle_refusal(Peer& peer, const Outgoing& message, const Frame& frame,
+                      std::uint64_t now_ns);
 
   // These handle a router's notice about an undelivered datagram, whose envelope is `about`. It was
   // an offer to a capability, an offer to a named agent, or a fragment. Each finds the affected
   // calls, and passes them to note_undelivered(). The first one also reports a rate limit to the
   // transport, and notes that an undelivered direct offer cannot have run.
-  void take_capability_notice(const Envelope& about, NoticeReason reason, std::uint64_t now_ns);
-  void take_offer_notice(const Envelope& about, NoticeReason reason, std::uint64_t now_ns);
-  void take_piece_notice(Peer& peer, const Outgoing& message, NoticeReason reason,
-                         std::uint64_t now_ns);
+  void handle_capability_notice(const Envelope& about, NoticeReason reason, std::uint64_t now_ns);
+  void handle_offer_notice(const Envelope& about, NoticeReason reason, std::uint64_t now_ns);
+  void handle_fragment_notice(Peer& peer, const Outgoing& message, NoticeReason reason,
+                              std::uint64_t now_ns);
 
   // Fails all calls to a program that does not use this library, and so acknowledges nothing.
   void fail_unsupported(Peer& peer, std::uint64_t now_ns);
@@ -38,8 +39,8 @@ class CallRecovery {
   // packet that the new process has received, and `why` is the error text. A message that may not
   // have arrived first waits for proof of that, and then goes to the new process. In calls to all
   // replicas, only this peer's reply fails.
-  void take_restart(Peer& peer, std::uint32_t first_new, const char* why, std::uint64_t now_ns);
-  // Retries or fails the calls that take_restart() has left waiting for proof of non-delivery.
+  void handle_restart(Peer& peer, std::uint32_t first_new, const char* why, std::uint64_t now_ns);
+  // Retries or fails the calls that handle_restart() has left waiting for proof of non-delivery.
   void end_uncertain(Peer& peer, const char* why, std::uint64_t now_ns);
   // Fails all calls to all replicas, which would run twice after this agent's restart.
   void fail_fan_outs(const char* why, std::uint64_t now_ns);
@@ -49,7 +50,7 @@ class CallRecovery {
   // resends it after a pause. The call may instead wait for a successor, or fail as its RetryPolicy
   // says. If the peer certainly lacks the message, it may try another replica or return to offers.
   // Occupied handlers restart the accept timeout.
-  void take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void handle_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
   // Marks the peer as moving, and restarts a refused one-way call, so that it waits for the
   // announced successor. If the call is ordered, the ordered calls behind it restart too.
   void hold_for_successor(Peer& peer, const Call& refused, std::uint64_t now_ns);

@@ -79,7 +79,7 @@ std::uint64_t CallTimers::missing_until_ns(const Call& call) const noexcept {
 }
 
 void CallTimers::set(Call& call, std::uint64_t now_ns) {
-  // The time must lie in the future, so that a loop over take_due() ends.
+  // The time must lie in the future, so that a loop over pop_due() ends.
   timers_.set(call, std::max(next_deadline(call, now_ns).timer_ns, now_ns + 1), now_ns);
 }
 

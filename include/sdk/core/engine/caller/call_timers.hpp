@@ -41,7 +41,7 @@ class CallTimers {
   void remove(Call& call) { timers_.remove(call); }
   std::uint64_t next_ns() const noexcept { return timers_.next_ns(); }
   // Returns a call whose timer has expired, or null.
-  Call* take_due(std::uint64_t now_ns) { return timers_.take_due(now_ns); }
+  Call* pop_due(std::uint64_t now_ns) { return timers_.take_due(now_ns); }
   // Returns which deadline of the call has passed, if any.
   std::optional<Deadline::Cause> overdue(const Call& call, std::uint64_t now_ns) const noexcept;
 

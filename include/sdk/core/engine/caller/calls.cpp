@@ -131,12 +131,12 @@ void Calls::begin(Call& call, std::uint64_t now_ns) {
   }
   *call.offer() = {.is_direct = is_direct};
   offers_.open().add(call);
-  if (!is_direct || given.payload.size() <= transport_.size_limit().piece_bytes())
+  if (!is_direct || given.payload.size() <= transport_.size_limit().fragment_bytes())
     return offer(call, now_ns);
   fail(call,
        {.reason = SLUICE_TOO_LARGE,
         .text = "on this network path, a message to all replicas can have at most " +
-                std::to_string(transport_.size_limit().piece_bytes()) + " bytes"},
+                std::to_string(transport_.size_limit().fragment_bytes()) + " bytes"},
        now_ns);
 }
 
@@ -147,7 +147,7 @@ void Calls::restart(Call& call, std::uint64_t now_ns) {
 
 void Calls::offer(Call& call, std::uint64_t now_ns) {
   if (call.is<FanOut>() && call.offer()->is_direct &&
-      call.options.payload.size() > transport_.size_limit().piece_bytes()) {
+      call.options.payload.size() > transport_.size_limit().fragment_bytes()) {
     offers_.open().remove(*call.offer());  // The path now accepts only smaller datagrams.
     return begin(call, now_ns);
   }
@@ -280,11 +280,11 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   transport_.peers().schedule(peer);
 }
 
-void Calls::take_arrived(Peer& peer, const Outgoing& message, const Frame& ack,
-                         std::uint64_t now_ns) {
+void Calls::handle_arrived(Peer& peer, const Outgoing& message, const Frame& ack,
+                           std::uint64_t now_ns) {
   Call* call = call_of(message);
   if (call == nullptr) {
-    if (message.is_own_part()) take_arrived_chunk(peer, message);
+    if (message.is_own_part()) handle_arrived_chunk(peer, message);
     return;
   }
   if (call->options.to.capability && !call->takes_turns()) {
@@ -326,7 +326,7 @@ void Calls::update(Call& call, std::uint64_t now_ns) {
 }
 
 void Calls::advance(std::uint64_t now_ns) {
-  while (Call* call = timers_.take_due(now_ns))
+  while (Call* call = timers_.pop_due(now_ns))
     handle_timer(*call, now_ns);
 }
 

@@ -75,7 +75,7 @@ class Calls {
   // Call this when the frame `ack` completes the acknowledgement of a message or chunk. A message
   // goes to mark_delivered(), and a one-way message may continue its run. A chunk makes room for
   // the stream's writer.
-  void take_arrived(Peer& peer, const Outgoing& message, const Frame& ack, std::uint64_t now_ns);
+  void handle_arrived(Peer& peer, const Outgoing& message, const Frame& ack, std::uint64_t now_ns);
 
   // Starts a new attempt, and drops the state of the current one.
   void restart(Call& call, std::uint64_t now_ns);
@@ -144,7 +144,7 @@ class Calls {
   bool skip_offer(Call& call, std::uint64_t now_ns);
   // Returns a replica that has accepted a lookahead offer, or null. If such calls are frequent, it
   // also looks ahead for the next one.
-  Peer* take_slot(const Call& call, std::uint64_t now_ns);
+  Peer* pop_slot(const Call& call, std::uint64_t now_ns);
   // Retries a repeatable request whose replica is silent, once another replica has answered an
   // offer. An outage of the router or of the only replica thus uses up no attempt.
   void reconsider(Call& call, std::uint64_t now_ns);
@@ -193,7 +193,7 @@ class Calls {
   // joins all of them and starts a new attempt. Fails the call if they exceed 16 MiB.
   void buffer_chunks(Call& call, std::uint64_t now_ns);
   // Subtracts an acknowledged chunk from its Upload, and calls notify_writable().
-  void take_arrived_chunk(const Peer& peer, const Outgoing& part);
+  void handle_arrived_chunk(const Peer& peer, const Outgoing& part);
   // Queues SLUICE_EVENT_WRITABLE if the program waits for it, and several chunks fit.
   void notify_writable(Call& call);
 

@@ -53,7 +53,7 @@ void FanOut::schedule_offer(std::uint64_t now_ns, std::uint64_t round_trip_ns,
 }
 
 std::optional<Failure> FanOut::conclude() {
-  constexpr std::size_t kMostEach = 500;
+  constexpr std::size_t kMaxEach = 500;
   Failure failure;
   std::vector<MemberFailure> failed;
   for (Reply& reply : replies_) {
@@ -61,7 +61,7 @@ std::optional<Failure> FanOut::conclude() {
     if (reply.reason == SLUICE_OK)
       reply.fail(SLUICE_TIMEOUT, "its reply was not finished within the time limit");
     if (failed.empty() || reply.reason == SLUICE_REFUSED) failure.reason = reply.reason;
-    std::string line = shortened(reply.problem, kMostEach);
+    std::string line = shortened(reply.problem, kMaxEach);
     std::ranges::replace_if(line, [](char one) { return one == '\n' || one == '\r'; }, ' ');
     failure.text += '\n' + to_string(reply.from) + ": " + line;
     failed.push_back({reply.from, reply.reason, std::move(line)});

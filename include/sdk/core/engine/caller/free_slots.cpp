@@ -22,7 +22,7 @@ bool Calls::skip_offer(Call& call, std::uint64_t now_ns) {
     if (member) peer = transport_.peers().find(*member);
   }
   if (peer == nullptr && call.wants_reply() && call.has(SLUICE_EAGER | SLUICE_REPEATABLE))
-    peer = take_slot(call, now_ns);
+    peer = pop_slot(call, now_ns);
   if (peer == nullptr || lacks_tool_server(call, *peer) || !call.admits(peer->id())) return false;
   send_to(call, *peer, now_ns);
   if (call.has(SLUICE_REPEATABLE)) {
@@ -46,7 +46,7 @@ void Calls::reconsider(Call& call, std::uint64_t now_ns) {
   update(call, now_ns);
 }
 
-Peer* Calls::take_slot(const Call& call, std::uint64_t now_ns) {
+Peer* Calls::pop_slot(const Call& call, std::uint64_t now_ns) {
   const CallOptions& given = call.options;
   const std::uint64_t round_trip_ns = inputs_.router.farthest_ns();
   const auto [slot, is_frequent] = lookahead_.take(call.route(), round_trip_ns, now_ns);

@@ -106,7 +106,7 @@ void OfferSender::write_targeted(const Call& call, const Id& replica, Datagram& 
 
 bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
   auto* selection = call.as<ReplicaSelection>();
-  if (const auto target = selection != nullptr ? selection->take_due_target() : std::nullopt) {
+  if (const auto target = selection != nullptr ? selection->pop_due_target() : std::nullopt) {
     write_targeted(call, *target, out, now_ns);
     return true;
   }
@@ -150,9 +150,9 @@ bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
     out.head.frame.offset.set(selection->count_earlier_offers());
   // A message to all members cannot be cut, so on a narrow path it goes without its context.
   if (offer->is_direct && call.options.trace &&
-      payload.size() < transport_.size_limit().piece_bytes())
+      payload.size() < transport_.size_limit().fragment_bytes())
     add_trace(transport_.writer(), out, *call.options.trace,
-              transport_.size_limit().piece_bytes() - payload.size());
+              transport_.size_limit().fragment_bytes() - payload.size());
   return true;
 }
 
@@ -176,16 +176,16 @@ std::uint64_t OfferSender::wait_ns(const Call& call, std::uint64_t now_ns) const
 }
 
 // Returns how much of its message the next offer may have. If offers stay without an answer, the
-// path may be narrow. But rules of routers choose members by this piece, so it is very short only
-// now and then.
+// path may be narrow. But rules of routers choose members by this fragment, so it is very short
+// only now and then.
 std::uint32_t OfferSender::payload_bytes(const Call& call, std::uint64_t now_ns) const noexcept {
   if (inputs_.sealing.mode != Seal::kOff && !inputs_.sealing.is_readable) return 0;
   const std::uint32_t offers = call.offer() != nullptr ? call.offer()->unanswered : 0;
   if (call.is<FanOut>() || (offers <= 2 && !transport_.size_limit().is_any_path_narrow(now_ns)))
-    return transport_.size_limit().piece_bytes();
+    return transport_.size_limit().fragment_bytes();
   const bool is_least = offers >= 6 && offers % 2 == 0;
   const std::uint32_t head = sizeof(Datagram::Head) + inputs_.options.sealed_bytes;
-  return std::min(transport_.size_limit().piece_bytes(),
+  return std::min(transport_.size_limit().fragment_bytes(),
                   (is_least ? PathSize::kLeast : PathSize::kNarrow) - head);
 }
 
@@ -210,8 +210,8 @@ void OfferSender::measure_distance(Peer& replica, bool is_late,
   if (has_lost || distant_replica_.is(replica.id(), now_ns)) replica.measure_with_echo(now_ns);
 }
 
-void OfferSender::take_echo(const Peer& replica, const Envelope& envelope,
-                            std::uint64_t now_ns) noexcept {
+void OfferSender::handle_echo(const Peer& replica, const Envelope& envelope,
+                              std::uint64_t now_ns) noexcept {
   if (replica.echo_ns() != 0 && envelope.routing_key.get() == replica.echo_ns())
     distant_replica_.measured(replica.id(), now_ns - replica.echo_ns(), now_ns);
 }

@@ -66,7 +66,7 @@ class OfferSender {
   // its answer came after another replica had won the call.
   void measure_distance(Peer& replica, bool is_late, std::uint64_t now_ns) const noexcept;
   // Stores the round trip in `distant_replica_`, if this echo reply answers that request.
-  void take_echo(const Peer& replica, const Envelope& envelope, std::uint64_t now_ns) noexcept;
+  void handle_echo(const Peer& replica, const Envelope& envelope, std::uint64_t now_ns) noexcept;
 
  private:
   // Writes the fields that describe the call, which are the same for every kind of offer.

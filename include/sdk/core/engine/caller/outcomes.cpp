@@ -33,7 +33,7 @@ void Calls::fail(Call& call, Failure failure, std::uint64_t now_ns) {
 }
 
 void Calls::retry_or_fail(Call& call, Failure failure, std::uint64_t now_ns) {
-  constexpr std::uint32_t kMostMembers = 100;
+  constexpr std::uint32_t kMaxMembers = 100;
   // Another member does not continue the reply of this one. A request that kills its member must
   // not kill them all, even if each one dies before it has acknowledged the request.
   const bool is_second_loss =
@@ -42,7 +42,7 @@ void Calls::retry_or_fail(Call& call, Failure failure, std::uint64_t now_ns) {
       !call.has_parts && !is_second_loss &&
       (failure.delivered == SLUICE_NOT_DELIVERED || call.has(SLUICE_REPEATABLE));
   if (!call.options.to.capability || !may_repeat ||
-      ++call.attempts.rejections - call.attempts.free_rejections > kMostMembers ||
+      ++call.attempts.rejections - call.attempts.free_rejections > kMaxMembers ||
       now_ns >= call.options.deadline_ns) {
     return fail(call, std::move(failure), now_ns);
   }

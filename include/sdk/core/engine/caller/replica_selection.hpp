@@ -71,13 +71,13 @@ class ReplicaSelection : public Offer {
     return target_ && now_ns < target_until_ns_;
   }
   // Returns whether the replica answers a targeted offer, which then is no longer outstanding.
-  bool take_targeted_answer(const Id& replica) noexcept {
+  bool handle_targeted_answer(const Id& replica) noexcept {
     return target_ == replica && std::exchange(target_, std::nullopt);
   }
   // A conversation gets targeted offers only if its policy is not sticky.
   bool was_targeted() const noexcept { return target_until_ns_ != 0; }
   // Returns the target once, when its offer is written.
-  std::optional<Id> take_due_target() noexcept {
+  std::optional<Id> pop_due_target() noexcept {
     return std::exchange(is_target_due_, false) ? target_ : std::nullopt;
   }
   // Tickets belong to a transfer number, so call this when the number changes.

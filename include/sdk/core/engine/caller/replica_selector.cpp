@@ -14,14 +14,14 @@ void report_answer(const Call& call, const Peer& replica) {
     call.options.observer->on_answer(replica.id());
 }
 
-bool take_targeted_answer(Call& call, const Peer& replica) noexcept {
+bool handle_targeted_answer(Call& call, const Peer& replica) noexcept {
   auto* selection = call.as<ReplicaSelection>();
-  return selection != nullptr && selection->take_targeted_answer(replica.id());
+  return selection != nullptr && selection->handle_targeted_answer(replica.id());
 }
 
 }  // namespace
 
-void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void ReplicaSelector::handle_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   Callee& callee = callee_of(peer);
   const bool is_invitation = frame.size.get() == kInvitationSize;
   callee.accepts_tools = frame.message_type.get() == tool_call::kRoutedType;
@@ -48,7 +48,7 @@ void ReplicaSelector::take_accept(Peer& peer, const Frame& frame, std::uint64_t 
     selection->unanswered = 0;
     return;
   }
-  if (!is_invitation && !take_targeted_answer(*call, peer))
+  if (!is_invitation && !handle_targeted_answer(*call, peer))
     offers_.waiting().note_member(*call, peer.id(), now_ns);
   report_answer(*call, peer);
   if (pass_over(*call, peer, now_ns)) return;
@@ -70,7 +70,7 @@ bool ReplicaSelector::is_following_invitation(const Peer& peer, std::uint64_t of
   return call != nullptr && call->peer() == &peer;
 }
 
-bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+bool ReplicaSelector::handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   // A whole request that is rejected late has not used up one of its two attempts.
   if (Call* late = offers_.open().find_superseded(frame.transfer.get()))
     late->attempts.may_have_run = false;
@@ -78,7 +78,7 @@ bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t
   if (call == nullptr) return false;
   if (!authorize(*call, peer)) return true;
   const bool is_busy = frame.extra.get() == std::to_underlying(RefuseReason::kBusy);
-  if (take_targeted_answer(*call, peer)) {  // The offers through the router continue as before.
+  if (handle_targeted_answer(*call, peer)) {  // The offers through the router continue as before.
     if (is_busy && frame.message_type.get() == busy_type::kKeepsTurn)
       call->as<ReplicaSelection>()->note_occupied(peer.id(), frame.next.get());
     return true;
@@ -87,7 +87,7 @@ bool ReplicaSelector::take_refusal(Peer& peer, const Frame& frame, std::uint64_t
   if (fan_out == nullptr) {
     if (!is_busy) report_answer(*call, peer);
     if (!is_busy && pass_over(*call, peer, now_ns)) return true;
-    is_busy ? take_busy(*call, peer, frame, now_ns)
+    is_busy ? handle_busy(*call, peer, frame, now_ns)
             : calls_.fail(*call, errors_.refusal_of(*call, frame), now_ns);
     return true;
   }
@@ -109,11 +109,12 @@ bool ReplicaSelector::pass_over(Call& call, Peer& replica, std::uint64_t now_ns)
   offers_.return_ticket(replica, call.offer()->transfer);
   Frame busy{};
   busy.size.set(kAtWorkSize);
-  take_busy(call, replica, busy, now_ns);
+  handle_busy(call, replica, busy, now_ns);
   return true;
 }
 
-void ReplicaSelector::take_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void ReplicaSelector::handle_busy(Call& call, Peer& peer, const Frame& frame,
+                                  std::uint64_t now_ns) {
   if (call.is_lookahead) {
     offers_.return_ticket(peer, call.offer()->transfer);
     return calls_.end_lookahead(call, nullptr, now_ns);
@@ -167,7 +168,7 @@ void ReplicaSelector::wait_for_slot(Call& call, const Peer& occupied, std::uint6
       call.offer()->due_ns = now_ns;
       transport_.writer().keep_terms(now_ns + WaitingCalls::kMemberNs);
     }
-    if (const auto free = waiting.take_free(call, now_ns))
+    if (const auto free = waiting.pop_free(call, now_ns))
       offers_.enqueue_targeted(call, *free, now_ns);
   }
   calls_.update(call, now_ns);
@@ -195,7 +196,8 @@ bool ReplicaSelector::authorize(Call& call, const Peer& member) {
 }
 
 // Routers tell of a new setting one agent after the other, so the other one gets a moment.
-void ReplicaSelector::take_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns) {
+void ReplicaSelector::handle_clear_answer(const Id& from, const Frame& frame,
+                                          std::uint64_t now_ns) {
   Call* call = offers_.open().find(frame.transfer.get(), from);
   if (call == nullptr) return;
   tally_.count(Counter::kRefusedMember);

@@ -30,8 +30,8 @@ Call* ReplyReceiver::find_call(Peer& peer, std::uint64_t transfer, std::uint64_t
   return call->wants_reply() || call->upload ? call : nullptr;
 }
 
-void ReplyReceiver::take_piece(Peer& peer, const Received& in, const Frame& frame,
-                               std::uint64_t now_ns) {
+void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, const Frame& frame,
+                                    std::uint64_t now_ns) {
   Call* call = find_call(peer, frame.transfer.get(), now_ns);
   if (call == nullptr) {
     offers_.measure_distance(peer, (frame.transfer.get() & kCallTransfer) != 0, now_ns);
@@ -70,7 +70,7 @@ void ReplyReceiver::take_piece(Peer& peer, const Received& in, const Frame& fram
                   now_ns);
   if (!got.message) return;
   if (call->options.to.capability) note_answer(*call, peer, frame, now_ns);
-  take_reply(*call, *reply, frame, std::move(got.message), now_ns);
+  handle_reply(*call, *reply, frame, std::move(got.message), now_ns);
 }
 
 void ReplyReceiver::note_answer(Call& call, const Peer& replica, const Frame& frame,
@@ -82,7 +82,7 @@ void ReplyReceiver::note_answer(Call& call, const Peer& replica, const Frame& fr
     offers_.enqueue_targeted(*next, replica.id(), now_ns);
 }
 
-void ReplyReceiver::take_list(Peer& peer, Bytes list, std::uint64_t now_ns) {
+void ReplyReceiver::handle_list(Peer& peer, Bytes list, std::uint64_t now_ns) {
   for (; list.size() >= sizeof(Big64); list = list.subspan(sizeof(Big64))) {
     const std::uint64_t transfer = load<Big64>(list.data()).get();
     if (Call* call = callee_of(peer).calls.find(transfer)) {
@@ -97,14 +97,14 @@ void ReplyReceiver::take_list(Peer& peer, Bytes list, std::uint64_t now_ns) {
   }
 }
 
-void ReplyReceiver::take_reply(Call& call, PartsIn& reply, const Frame& frame, MessagePtr message,
-                               std::uint64_t now_ns) {
+void ReplyReceiver::handle_reply(Call& call, PartsIn& reply, const Frame& frame, MessagePtr message,
+                                 std::uint64_t now_ns) {
   const bool is_part = (frame.flags & frame_flag::kPart) != 0;
   const bool is_last = !is_part || (frame.flags & frame_flag::kLastPart) != 0;
   if ((frame.flags & frame_flag::kError) != 0) {
     // An error waits for the parts before it, if the program reads them.
     if (!is_part || !call.has(SLUICE_PART) || message->type == error_type::kClosed)
-      return take_error(call, reply, *message, now_ns);
+      return handle_error(call, reply, *message, now_ns);
     message->flags |= SLUICE_REFUSE;
   }
   message->part = frame.extra.get();
@@ -114,8 +114,8 @@ void ReplyReceiver::take_reply(Call& call, PartsIn& reply, const Frame& frame, M
   deliver_chunks(call, reply, reply.put_in_order(std::move(message)), now_ns);
 }
 
-void ReplyReceiver::take_error(Call& call, PartsIn& reply, const Message& error,
-                               std::uint64_t now_ns) {
+void ReplyReceiver::handle_error(Call& call, PartsIn& reply, const Message& error,
+                                 std::uint64_t now_ns) {
   memory_.release(error.size);
   // The other agent's library refuses requests whose time is over. The call's timer ends those.
   if (error.size == 0 && now_ns >= call.options.deadline_ns) return;
@@ -128,7 +128,7 @@ void ReplyReceiver::take_error(Call& call, PartsIn& reply, const Message& error,
     calls_.joiner().discard(reply);
     return fan_out->reply_of(error.sender()).fail(reason, std::move(text));
   }
-  if (error.type == error_type::kReturned) return take_returned(call, std::move(text), now_ns);
+  if (error.type == error_type::kReturned) return handle_returned(call, std::move(text), now_ns);
   const bool has_code = (error.type & error_type::kCode) != 0;
   Failure failure{.reason = reason,
                   .delivered = was_delivered(call),
@@ -140,7 +140,7 @@ void ReplyReceiver::take_error(Call& call, PartsIn& reply, const Message& error,
           : calls_.fail(call, std::move(failure), now_ns);
 }
 
-void ReplyReceiver::take_returned(Call& call, std::string why, std::uint64_t now_ns) {
+void ReplyReceiver::handle_returned(Call& call, std::string why, std::uint64_t now_ns) {
   if (!call.options.retry->resends_returned)
     return calls_.fail(
         call, {.reason = SLUICE_CANCELLED, .text = std::move(why), .is_released = true}, now_ns);
@@ -160,8 +160,8 @@ void ReplyReceiver::take_returned(Call& call, std::string why, std::uint64_t now
 
 void ReplyReceiver::deliver_chunks(Call& call, PartsIn& reply, MessagePtr message,
                                    std::uint64_t now_ns) {
-  for (; message; message = reply.take_next()) {
-    if ((message->flags & SLUICE_REFUSE) != 0) return take_error(call, reply, *message, now_ns);
+  for (; message; message = reply.pop_next()) {
+    if ((message->flags & SLUICE_REFUSE) != 0) return handle_error(call, reply, *message, now_ns);
     const bool is_last = (message->flags & SLUICE_LAST) != 0;
     if (!call.has(SLUICE_PART)) {
       if (call.options.observer != nullptr) call.options.observer->on_chunk(message->size);

@@ -24,7 +24,7 @@ struct Run {
 
 class Runs {
  public:
-  static constexpr std::uint32_t kMostCalls = 32;  // the maximum length of a run
+  static constexpr std::uint32_t kMaxCalls = 32;  // the maximum length of a run
   // A run ends after this time, because the router may have removed its replica meanwhile.
   static constexpr std::uint64_t kLongestNs = 100 * kNsPerMs;
   // The longest pause between a reply and the next request. If the replica dies during the pause,
@@ -40,14 +40,14 @@ class Runs {
   // Counts a request, and returns its run. This takes a paused run of the same conversation, or
   // else begins a new one. The run is empty unless the request follows a reply within kPauseNs.
   Next next(const Id& capability, std::uint64_t conversation, std::uint64_t now_ns) {
-    if (addresses_.size() > kMostAddresses) addresses_.clear();
+    if (addresses_.size() > kMaxAddresses) addresses_.clear();
     Address& address = addresses_[capability];
     if (now_ns >= address.replied_ns + kPauseNs) {
       if (now_ns >= address.replied_ns + kNsPerSecond) address.calls = 0;
       return {};
     }
     if (now_ns >= address.halved_ns + kNsPerSecond)
-      address.calls = std::min(address.calls + 1, kMostCalls * kCallsPerStep);
+      address.calls = std::min(address.calls + 1, kMaxCalls * kCallsPerStep);
     Fifo<Paused>& paused = address.paused;
     while (!paused.empty() && now_ns >= paused.front().until_ns)
       paused.drop_front();
@@ -70,7 +70,7 @@ class Runs {
     address.replied_ns = now_ns;
     if (run.left == 0) return;
     if (now_ns + kPauseNs <= run.until_ns) {
-      if (address.paused.size() < kMostPaused)
+      if (address.paused.size() < kMaxPaused)
         address.paused.push({member, conversation, now_ns + kPauseNs, run});
     } else if (run.until_ns > address.halved_ns + kLongestNs) {  // once for the runs of one time
       address.calls /= 2;  // or slow members would get less than their shares
@@ -82,8 +82,8 @@ class Runs {
   // Runs grow by one request after this many calls.
   static constexpr std::uint32_t kCallsPerStep = 128;
   // Beyond this, all capabilities are forgotten.
-  static constexpr std::size_t kMostAddresses = 256;
-  static constexpr std::size_t kMostPaused = 256;  // the limit of paused runs for each capability
+  static constexpr std::size_t kMaxAddresses = 256;
+  static constexpr std::size_t kMaxPaused = 256;  // the limit of paused runs for each capability
 
   // A run that waits for the program's next request.
   struct Paused {

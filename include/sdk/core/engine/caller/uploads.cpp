@@ -106,7 +106,7 @@ void Calls::buffer_chunks(Call& call, std::uint64_t now_ns) {
   begin(call, now_ns);
 }
 
-void Calls::take_arrived_chunk(const Peer& peer, const Outgoing& part) {
+void Calls::handle_arrived_chunk(const Peer& peer, const Outgoing& part) {
   Call* call = callee_of(peer).calls.find(part.transfer);
   if (call == nullptr || !call->upload) return;
   --call->upload->parts_on_way;

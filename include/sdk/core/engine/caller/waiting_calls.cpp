@@ -74,7 +74,7 @@ Call* WaitingCalls::match(const Call& finished, const Id& replica, std::uint64_t
   return nullptr;
 }
 
-std::optional<Id> WaitingCalls::take_free(const Call& call, std::uint64_t now_ns) {
+std::optional<Id> WaitingCalls::pop_free(const Call& call, std::uint64_t now_ns) {
   Line& line = lines_[call.options.to.id];
   for (auto at = line.free.end(); at != line.free.begin();) {
     const Id replica = *--at;

@@ -29,12 +29,12 @@ class WaitingCalls {
   // was not heard recently, which suggests that another offer would also find a new one.
   bool note_member(const Call& call, const Id& replica, std::uint64_t now_ns);
   // Notes that a replica has finished a request. Returns the first waiting call that the replica
-  // does not know. Without one, the replica is remembered for take_free().
+  // does not know. Without one, the replica is remembered for pop_free().
   Call* note_free(const Call& finished, const Id& replica, std::uint64_t now_ns) {
     return lines_.empty() ? nullptr : match(finished, replica, now_ns);
   }
   // Removes and returns a remembered replica that does not know this waiting call.
-  std::optional<Id> take_free(const Call& call, std::uint64_t now_ns);
+  std::optional<Id> pop_free(const Call& call, std::uint64_t now_ns);
 
  private:
   static constexpr std::size_t kMaxIdleLines = 256;

@@ -59,7 +59,7 @@ std::size_t CallCounts::find_or_add(const CallKey& wanted) {
     for (std::size_t i = 0; i < hashes_.size(); ++i)
       if (hashes_[i] == hash && key.matches(rows_[i])) return i;
     const bool is_full = key.is_routed ? routed_rows_ >= 2 * agent::kMaxCapabilities
-                                       : rows_.size() - routed_rows_ >= kMostRows;
+                                       : rows_.size() - routed_rows_ >= kMaxRows;
     if (is_full && key.target != CallTarget::kOther) continue;
     hashes_.reserve(std::bit_ceil(rows_.size() + 1));  // so that both grow, or neither
     rows_.push_back({.kind = key.kind,

@@ -48,7 +48,7 @@ struct CallKey {
 class CallCounts {
  public:
   // Further destinations share one row with the target kOther for each kind of call.
-  static constexpr std::size_t kMostRows = 256;
+  static constexpr std::size_t kMaxRows = 256;
 
   // Enables or disables counting. Disabling it discards the rows. The users of this class check
   // is_on() before they count.

@@ -55,7 +55,7 @@ class ReadAhead {
 
 // A message whose parts may arrive in any order.
 struct PartsIn {
-  std::uint32_t next_part = 0;  // the number of the chunk that take_next() returns next
+  std::uint32_t next_part = 0;  // the number of the chunk that pop_next() returns next
   std::map<std::uint32_t, MessagePtr> early;  // parts that wait for those before them
   std::vector<MessagePtr> parts;              // in order, to be joined or read
   bool has_ended = false;  // The last chunk has been put in order, or the stream has failed.
@@ -83,7 +83,7 @@ struct PartsIn {
   bool has(std::uint32_t part) const {
     return has_ended || part < next_part || early.contains(part);
   }
-  // Returns the chunk if it is the next one. Otherwise it is kept for take_next().
+  // Returns the chunk if it is the next one. Otherwise it is kept for pop_next().
   MessagePtr put_in_order(MessagePtr chunk) {
     if (const std::uint32_t part = chunk->part; part != next_part) {
       early.emplace(part, std::move(chunk));
@@ -93,7 +93,7 @@ struct PartsIn {
     return chunk;
   }
   // Removes and returns the next part in order, or nullptr if it has not arrived.
-  MessagePtr take_next() {
+  MessagePtr pop_next() {
     if (early.empty() || early.begin()->first != next_part) return nullptr;
     ++next_part;
     return std::move(early.extract(early.begin()).mapped());

@@ -74,7 +74,7 @@ std::vector<sluice_counter> Counters::list() const {
   return all;
 }
 
-std::string Counters::take_warning(std::uint64_t now_ns) {
+std::string Counters::pop_warning(std::uint64_t now_ns) {
   constexpr std::uint64_t kQuietNs = 5 * kNsPerSecond;
   std::string text;
   for (std::size_t i = 0; i < unreported_.size(); ++i) {

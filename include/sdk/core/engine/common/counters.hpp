@@ -95,7 +95,7 @@ class Counters {
   void begin_warning() noexcept { is_warning_queued_ = true; }
   // Returns the losses since the last call as a text; empty if there are none. This ends the queued
   // warning, and the next one is due after 5 s at the earliest.
-  std::string take_warning(std::uint64_t now_ns);
+  std::string pop_warning(std::uint64_t now_ns);
 
  private:
   using Values = std::array<std::uint64_t, std::to_underlying(Counter::kCount)>;
@@ -107,7 +107,7 @@ class Counters {
   std::array<std::uint64_t, SLUICE_SYSTEM + 1> failed_{};  // calls, by reason
   std::uint64_t quiet_until_ns_ = 0;                       // No warning is due before this time.
   bool has_unreported_ = false;
-  bool is_warning_queued_ = false;  // This holds from begin_warning() to take_warning().
+  bool is_warning_queued_ = false;  // This holds from begin_warning() to pop_warning().
 };
 
 }  // namespace sluice::agentlib

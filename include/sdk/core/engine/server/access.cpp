@@ -48,8 +48,8 @@ bool matches_caller(std::string_view pattern, const sluice_caller& caller,
 
 Result<CallerList> CallerList::parse(std::span<const std::string> patterns,
                                      std::uint16_t own_tenant) {
-  constexpr std::size_t kMost = 1000;
-  if (patterns.empty() || patterns.size() > kMost) {
+  constexpr std::size_t kMax = 1000;
+  if (patterns.empty() || patterns.size() > kMax) {
     return fail(ErrorCode::kInvalidArgument,
                 "a list of allowed callers must have 1 to 1000 services");
   }

@@ -9,8 +9,8 @@ namespace sluice::agentlib {
 namespace {
 
 constexpr std::uint64_t kWatchNs = 250 * kNsPerMs;
-constexpr std::size_t kMostTickets = 65'536;
-constexpr std::size_t kMostInvitations = 256;
+constexpr std::size_t kMaxTickets = 65'536;
+constexpr std::size_t kMaxInvitations = 256;
 
 }  // namespace
 
@@ -87,7 +87,7 @@ Admission::Verdict Admission::judge_older(const Candidate& offer, HandlerSlots& 
 
 void Admission::add_ticket(HandlerSlots& slots, OfferTicket ticket, std::uint64_t for_ns,
                            std::uint64_t now_ns) {
-  if (ticket_count_ >= kMostTickets) return;  // its sender asks again
+  if (ticket_count_ >= kMaxTickets) return;  // its sender asks again
   ticket.until_ns = now_ns + for_ns;
   slots.line.add(ticket);
   count_tickets();
@@ -122,7 +122,7 @@ void Admission::close() {
 
 // ---- Invitations.
 
-std::optional<OfferTicket> Admission::take_invitation(std::uint64_t now_ns) {
+std::optional<OfferTicket> Admission::pop_invitation(std::uint64_t now_ns) {
   constexpr std::uint64_t kLeastNs = 100 * kNsPerMs;
   auto next = std::ranges::find(invitations_, false, &Invitation::is_sent);
   if (next == invitations_.end()) {
@@ -150,7 +150,7 @@ void Admission::fill_and_invite(std::uint64_t now_ns) {
 }
 
 bool Admission::invite_next(std::uint64_t now_ns) {
-  if (is_blocked_ || invitations_.size() >= kMostInvitations ||
+  if (is_blocked_ || invitations_.size() >= kMaxInvitations ||
       !backlog_.takes_more(invitations_.size(), now_ns)) {
     return false;
   }
@@ -190,7 +190,7 @@ void Admission::invite(HandlerSlots& slots, const Rank& turn, Invitation::Holds 
 // messages that need no ticket could keep all requests out.
 bool Admission::invite_ahead(HandlerSlots& slots, Turns& turns, Turns::First first,
                              Invitation::Holds holds) {
-  if (slots.line.empty() || is_stalled() || invitations_.size() >= kMostInvitations ||
+  if (slots.line.empty() || is_stalled() || invitations_.size() >= kMaxInvitations ||
       !turns.compare(first, slots.line.first(turns))) {
     return false;
   }
@@ -375,14 +375,14 @@ std::vector<MessagePtr> Admission::advance(const Filter& may_return, std::uint64
   for (HandlerSlots& slots : slots_) {
     if (slots.waiting.empty()) continue;
     if (is_stalled || slots.pace.still_ns(now_ns) >= Pace::kLongNs) {
-      slots.waiting.take_out(may_return, taken);
+      slots.waiting.pop_matching(may_return, taken);
     } else {
       watch(now_ns);
     }
   }
   if (is_stalled) {
     const std::size_t before = ready_.size();
-    ready_.take_out(may_return, taken);
+    ready_.pop_matching(may_return, taken);
     backlog_.remove(before - ready_.size());
   } else if (!ready_.empty()) {
     watch(now_ns);
@@ -390,13 +390,13 @@ std::vector<MessagePtr> Admission::advance(const Filter& may_return, std::uint64
   return taken;
 }
 
-std::vector<MessagePtr> Admission::take_all() {
+std::vector<MessagePtr> Admission::pop_all() {
   const auto any = [](const Message&) { return true; };
   std::vector<MessagePtr> taken;
   for (HandlerSlots& slots : slots_)
-    slots.waiting.take_out(any, taken);
+    slots.waiting.pop_matching(any, taken);
   backlog_.remove(ready_.size());
-  ready_.take_out(any, taken);
+  ready_.pop_matching(any, taken);
   return taken;
 }
 

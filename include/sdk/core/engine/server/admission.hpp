@@ -103,7 +103,7 @@ class Admission {
   // Returns whether the message that begins to arrive was invited. If so, one of its sender's
   // invitations gets this transfer number, and stays valid for another second.
   bool redeem(const Id& from, std::uint64_t sent_to, std::uint64_t transfer, std::uint64_t now_ns);
-  // Keeps the invitation of a message whose pieces are still arriving.
+  // Keeps the invitation of a message whose fragments are still arriving.
   void prolong(const Id& from, std::uint64_t transfer, std::uint64_t now_ns) noexcept;
   // Call this when a message is complete. Sets Message::turn. If the message was invited, this ends
   // the invitation, and usually ranks the message before all others.
@@ -111,7 +111,7 @@ class Admission {
     message.turn = {now_ns, static_cast<std::uint8_t>(message.priority)};
     if (!invitations_.empty()) end_invitation(message, transfer);
   }
-  // Whether take_invitation() has something to do.
+  // Whether pop_invitation() has something to do.
   bool is_due() const noexcept { return is_due_; }
   bool has_tickets() const noexcept { return ticket_count_ != 0; }
   // Returns whether any ticket or invitation is outstanding.
@@ -122,7 +122,7 @@ class Admission {
   }
   // Returns the ticket whose sender must now get an invitation, if any. It fills free slots and
   // creates invitations as needed, and starts the invitation's expiry time.
-  std::optional<OfferTicket> take_invitation(std::uint64_t now_ns);
+  std::optional<OfferTicket> pop_invitation(std::uint64_t now_ns);
   // Discards all tickets and invitations.
   void close();
 
@@ -167,7 +167,7 @@ class Admission {
   // `may_return` from the queues that stand still; the caller must free their slots.
   std::vector<MessagePtr> advance(const Filter& may_return, std::uint64_t now_ns);
   // Removes and returns all unfetched messages. The caller must free their slots.
-  std::vector<MessagePtr> take_all();
+  std::vector<MessagePtr> pop_all();
 
  private:
   // A ticket whose turn has come. It lasts until its request has arrived, is withdrawn, or expires.

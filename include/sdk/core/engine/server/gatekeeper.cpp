@@ -19,7 +19,7 @@ bool is_request(const Frame& frame) noexcept {
   return (frame.flags & (frame_flag::kAnswerWanted | frame_flag::kMore)) != 0;
 }
 
-// Returns a denied_type, or 0 if the agent may accept this offer or piece.
+// Returns a denied_type, or 0 if the agent may accept this offer or fragment.
 std::uint16_t denial_by(const Access& access, const Received& in, const Frame& frame) {
   if (!tool_call::is_routed(frame)) return access.denial(in.caller, addressed(in.envelope));
   const std::uint64_t server = access.tool_server_of(addressed(in.envelope));
@@ -35,8 +35,8 @@ void complete_accept(const AdmissionHistory& history, Frame& frame) noexcept {
 
 // ---- Offers.
 
-void Gatekeeper::take_offer(Peer& peer, const Received& in, const Frame& frame,
-                            std::uint64_t now_ns) {
+void Gatekeeper::handle_offer(Peer& peer, const Received& in, const Frame& frame,
+                              std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
   const std::uint32_t size = frame.size.get();
   const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0 ||
@@ -61,8 +61,8 @@ void Gatekeeper::take_offer(Peer& peer, const Received& in, const Frame& frame,
     if (!Admission::takes(verdict)) return;
     history.accepted_offers.add(verdict == Admission::Verdict::kMayWait, now_ns);
   }
-  constexpr std::size_t kMost = 256;
-  if (peer.acks().accept_count() < kMost) peer.acks().add_accept(frame.transfer.get());
+  constexpr std::size_t kMax = 256;
+  if (peer.acks().accept_count() < kMax) peer.acks().add_accept(frame.transfer.get());
   peer.acks().send_now();
 }
 
@@ -104,7 +104,7 @@ void Gatekeeper::refuse_occupied(const Peer& peer, const Frame& frame, std::uint
       busy_type::kKeepsTurn);
 }
 
-void Gatekeeper::take_returned_ticket(Peer& peer, std::uint64_t transfer) {
+void Gatekeeper::handle_returned_ticket(Peer& peer, std::uint64_t transfer) {
   requester_of(peer).history.invited_ns = 0;
   admission_.withdraw(peer.id(), transfer);
 }
@@ -191,7 +191,7 @@ bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& 
       (may_wait && (wait == Wait::kShort || kind_of(peer) == Admission::SenderKind::kGivesUp))) {
     return true;
   }
-  history.accepted_offers.add(false, now_ns);  // the piece may come again
+  history.accepted_offers.add(false, now_ns);  // the fragment may come again
   refuse_occupied(peer, frame, now_ns);
   return false;
 }
@@ -236,7 +236,7 @@ bool Gatekeeper::ignores_broadcast(const Envelope& envelope, const Frame& frame,
 // ---- Outgoing frames.
 
 bool Gatekeeper::write_invitation(Datagram& out, std::uint64_t now_ns) {
-  const auto ticket = admission_.take_invitation(now_ns);
+  const auto ticket = admission_.pop_invitation(now_ns);
   Peer* peer = ticket ? transport_.peers().find(ticket->from) : nullptr;
   if (!ticket || peer == nullptr) return false;
   AdmissionHistory& history = requester_of(*peer).history;

@@ -26,7 +26,7 @@ class Gatekeeper {
   // Queues an accept frame or a refusal for an offer. It checks access, size, shutdown and room.
   // For an offer to one replica, or from a sender that needs free slots, it also asks Admission. A
   // broadcast outside this agent's period is ignored.
-  void take_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
   // Returns whether the agent takes this fragment of a new message. Otherwise it has refused or
   // ignored the fragment. It checks access, shutdown, earlier refusals and the handler's capacity,
   // but not memory. It also updates the sender's RequestPolicy, and uses up its acceptance or
@@ -35,7 +35,7 @@ class Gatekeeper {
   // Remembers a refused packet, so that its late copies are refused as well.
   static void note_refused(Peer& peer, const Frame& frame, std::uint64_t now_ns);
   // Removes the ticket or invitation of an offer, because the peer no longer needs it.
-  void take_returned_ticket(Peer& peer, std::uint64_t transfer);
+  void handle_returned_ticket(Peer& peer, std::uint64_t transfer);
   // Decides whether the peer may send its next one-way message to this address without an offer. It
   // may if nothing waits and the agent is not draining. Acknowledgements carry the result, and the
   // message is expected like that of an accepted offer.

@@ -38,9 +38,9 @@ bool Backlog::watch(std::uint64_t now_ns) noexcept {
 }
 
 bool Backlog::find_nothing(std::uint64_t now_ns) noexcept {
-  constexpr std::size_t kMostWindow = 1000;
+  constexpr std::size_t kMaxWindow = 1000;
   if (fetched_ == 0) return false;
-  window_ = is_slow(now_ns) ? 1 : std::min(window_ + fetched_, kMostWindow);
+  window_ = is_slow(now_ns) ? 1 : std::min(window_ + fetched_, kMaxWindow);
   fetched_ = 0;
   return true;
 }
@@ -52,13 +52,13 @@ Wait Backlog::wait(std::uint64_t now_ns) noexcept {
 
 void RefusedOffers::note(std::uint64_t transfer, std::uint64_t now_ns) {
   constexpr std::uint64_t kApartNs = 10 * kNsPerMs;
-  constexpr std::size_t kMostMarks = 1024;
+  constexpr std::size_t kMaxMarks = 1024;
   if (!marks_.empty() && transfer <= marks_.back().first) return;
   if (!marks_.empty() && now_ns < marks_.back().second + kApartNs) {
     marks_.back().first = transfer;
     return;
   }
-  if (marks_.size() == kMostMarks) marks_.erase(marks_.begin());
+  if (marks_.size() == kMaxMarks) marks_.erase(marks_.begin());
   marks_.emplace_back(transfer, now_ns);
 }
 

@@ -24,7 +24,7 @@ class MessageReceiver {
         gatekeeper_(gatekeeper) {}
 
   // Handles a valid fragment of a whole message, or of a stream's first chunk.
-  void take_piece(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
+  void handle_fragment(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
     if (MessagePtr message = assemble(peer, in, frame, now_ns))
       deliver(peer, in, frame, std::move(message), now_ns);
   }

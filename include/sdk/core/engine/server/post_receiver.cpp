@@ -5,7 +5,7 @@
 
 namespace sluice::agentlib {
 
-void PostReceiver::take_post(const Received& in) {
+void PostReceiver::handle_post(const Received& in) {
   const std::size_t size = in.payload.size();
   if (inputs_.now_ns >= drain_.posts_until_ns && !drain_.has_successor)
     return tally_.lose(Counter::kDroppedClosing);
@@ -32,7 +32,7 @@ void PostReceiver::take_post(const Received& in) {
   handlers_.add_one_way(std::move(message));
 }
 
-void PostReceiver::take_mirrored(Received in) {
+void PostReceiver::handle_mirrored(Received in) {
   const auto frame = load<Frame>(in.payload.data());
   // An offer to one agent has no sequence number, and the same rule copies the message behind it.
   const bool is_capability_offer =
@@ -40,7 +40,7 @@ void PostReceiver::take_mirrored(Received in) {
   if (frame.kind() != FrameKind::kPiece && !is_capability_offer) return;
   in.payload = in.payload.subspan(sizeof frame);
   in.envelope.message_type = frame.flags == frame_flag::kRecords ? Big16(0) : frame.message_type;
-  take_post(in);
+  handle_post(in);
 }
 
 }  // namespace sluice::agentlib

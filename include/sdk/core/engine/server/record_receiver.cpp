@@ -26,7 +26,8 @@ void note_stand_in(EarlyRecords& early, const Received& in) {
 
 }  // namespace
 
-void RecordReceiver::take_piece(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns) {
+void RecordReceiver::handle_fragment(Peer& peer, const Received& in, Frame frame,
+                                     std::uint64_t now_ns) {
   const std::uint64_t transfer = frame.transfer.get();
   const std::uint64_t distance = record_type::distance(frame.message_type.get());
   if (distance >= transfer || (transfer & kCallTransfer) != 0) {
@@ -68,8 +69,8 @@ void RecordReceiver::take_piece(Peer& peer, const Received& in, Frame frame, std
   early.is_holder = true;
 }
 
-void RecordReceiver::take_single(Peer& peer, const Received& in, const Frame& frame,
-                                 std::uint64_t now_ns) {
+void RecordReceiver::handle_single(Peer& peer, const Received& in, const Frame& frame,
+                                   std::uint64_t now_ns) {
   note_stand_in(requester_of(peer).early, in);
   MessagePtr message = messages_.assemble(peer, in, frame, now_ns);
   if (!message) return;

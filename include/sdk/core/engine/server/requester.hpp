@@ -49,7 +49,7 @@ struct EarlyRecords {
   std::size_t records = 0;                              // Each record of a batch counts.
   std::uint64_t bytes = 0;                              // the total size of `messages`
   std::uint64_t next = 0;                               // All transfers before this one have ended.
-  std::uint64_t last = 0;         // the latest transfer of which a piece was accepted
+  std::uint64_t last = 0;         // the latest transfer of which a fragment was accepted
   std::uint64_t due_ns = kNever;  // when the records are delivered despite the gaps
   std::optional<Id> replica;      // the verified replica_id() of a stand-in without a channel
   bool is_holder = false;         // RecordReceiver::holders_ lists the agent.

@@ -22,7 +22,7 @@ void RequesterWatch::watch(Request& request, bool is_broadcast, std::uint64_t no
     liveness.list_due_ns = std::min(liveness.list_due_ns, now_ns + limits::kCancelNs);
 }
 
-void RequesterWatch::take_probe(Peer& peer) {
+void RequesterWatch::handle_probe(Peer& peer) {
   Requester& requester = requester_of(peer);
   requester.liveness.list_now = !requester.requests.empty();
 }
@@ -111,7 +111,7 @@ void RequesterWatch::write_list(Peer& peer, Datagram& out, std::uint64_t now_ns)
   }
   // Nobody would notice that a list is lost because of its length.
   const std::size_t most = std::min<std::size_t>(
-      transport_.size_limit().piece_bytes(),
+      transport_.size_limit().fragment_bytes(),
       PathSize::kLeast - sizeof(Datagram::Head) - inputs_.options.sealed_bytes);
   const std::size_t count = std::min(liveness.list.size() - liveness.listed, most / sizeof(Big64));
   transport_.writer().write_head(out, peer.id(), FrameKind::kAtWork, &peer, now_ns);

@@ -19,7 +19,7 @@ class RequesterWatch {
   // deadline, and lets its caller be silent for as long as a router outage may last.
   static void watch(Request& request, bool is_broadcast, std::uint64_t now_ns);
   // Answers a probe with the list of open requests, if there are any.
-  static void take_probe(Peer& peer);
+  static void handle_probe(Peer& peer);
   // Makes the list due once a second, and runs check_silence() and check_deadlines() when due.
   void advance(Peer& peer, std::uint64_t now_ns);
   static bool is_list_due(const Peer& peer) { return requester_of(peer).liveness.list_now; }

@@ -87,7 +87,7 @@ bool Requests::has_room(std::uint64_t id) const noexcept {
           memory_.fits(1, MemoryShare::kWhole));
 }
 
-void Requests::take_arrived_chunk(Peer& peer, const Outgoing& message) {
+void Requests::handle_arrived_chunk(Peer& peer, const Outgoing& message) {
   Request* request = requester_of(peer).requests.find(message.transfer);
   if (request == nullptr) return;
   --request->parts_on_way;

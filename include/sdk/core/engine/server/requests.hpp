@@ -69,7 +69,7 @@ class Requests {
   bool has_room(std::uint64_t id) const noexcept;
   // Call this when the peer has acknowledged a chunk of a reply. It frees that room, and queues
   // SLUICE_EVENT_ROOM if the program waits for it and has_room() holds.
-  void take_arrived_chunk(Peer& peer, const Outgoing& message);
+  void handle_arrived_chunk(Peer& peer, const Outgoing& message);
 
   // Ends a request whose caller no longer waits, and stops sending its reply. Its nested calls are
   // cancelled and its chunks discarded. The program gets SLUICE_EVENT_CANCELLED if it has fetched

@@ -63,7 +63,7 @@ void Shutdown::end_drain() {
   tally_.expedite_warning();
   for (Peer* peer : transport_.peers().all())
     records_.deliver_all(*peer);
-  for (const MessagePtr& message : admission_.take_all())
+  for (const MessagePtr& message : admission_.pop_all())
     if (handlers_.return_unfetched(*message, kText)) tally_.lose(Counter::kReturnedClosing);
   requests_.for_each([&](Request& request) {
     if (!request.is_fetched) {  // its parts were being joined

@@ -49,8 +49,8 @@ bool StreamReceiver::has_room_for(const Request& request, const Frame& frame) {
   return memory_.fits(size, MemoryShare::kWhole);
 }
 
-void StreamReceiver::take_piece(Peer& peer, const Received& in, const Frame& frame,
-                                std::uint64_t now_ns) {
+void StreamReceiver::handle_fragment(Peer& peer, const Received& in, const Frame& frame,
+                                     std::uint64_t now_ns) {
   const std::uint64_t transfer = frame.transfer.get();
   const std::uint32_t part = frame.extra.get();
   const std::uint32_t size = frame.size.get();
@@ -72,8 +72,8 @@ void StreamReceiver::take_piece(Peer& peer, const Received& in, const Frame& fra
   if (input.is_joined && input.bytes + size > most_joined) {
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kTooLarge);
   }
-  // A part of which a piece has arrived already occupies its memory, so its other pieces are never
-  // refused for lack of room.
+  // A part of which a fragment has arrived already occupies its memory, so its other fragments are
+  // never refused for lack of room.
   if (!peer.incoming().has_begun(false, transfer, part) && !has_room_for(*request, frame)) {
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);
   }
@@ -92,7 +92,7 @@ void StreamReceiver::take_piece(Peer& peer, const Received& in, const Frame& fra
 
 void StreamReceiver::deliver_chunks(Request& request, MessagePtr part) {
   Input& input = *request.input;
-  for (; part; part = input.take_next()) {
+  for (; part; part = input.pop_next()) {
     input.has_ended = (part->flags & SLUICE_LAST) != 0;
     input.is_awaited = false;
     if (input.is_joined) {

@@ -36,7 +36,7 @@ class StreamReceiver {
   // deliver_chunks(). Refuses it if there is no room, if the stream is too large or abandoned, or
   // if it is plaintext in an encrypted stream. Duplicates and chunks of ended requests are only
   // acknowledged.
-  void take_piece(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_fragment(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
 
   // Takes the request's next chunk. With `notifies`, an event follows kNone when a chunk arrives.
   // The chunk leaves the memory budget. Reading the last chunk of a one-way stream confirms the

@@ -36,7 +36,7 @@ class Turns {
     const Rank& ours = first.turn;
     const bool is_invited = std::max(ours.priority, other.turn.priority) == Rank::kInvited;
     const bool by_age =
-        (passed_ >= kMostPassed && !is_invited) || other.turn.priority == ours.priority;
+        (passed_ >= kMaxPassed && !is_invited) || other.turn.priority == ours.priority;
     const bool is_before =
         first.oldest_ns == kNever ||
         (by_age ? other.turn.since_ns < ours.since_ns : other.turn.priority > ours.priority);
@@ -51,7 +51,7 @@ class Turns {
 
  private:
   // After the oldest entry was passed over this often in a row, age decides instead of priority.
-  static constexpr std::uint32_t kMostPassed = 7;
+  static constexpr std::uint32_t kMaxPassed = 7;
 
   std::uint32_t passed_ = 0;
 };
@@ -101,7 +101,7 @@ class MessageQueue {
   }
   // Moves the messages that match to the end of `taken`.
   template <class Filter>
-  void take_out(const Filter& is_meant, std::vector<MessagePtr>& taken) {
+  void pop_matching(const Filter& is_meant, std::vector<MessagePtr>& taken) {
     const std::size_t before = taken.size();
     for (std::size_t priority = 0; priority < levels_.size(); ++priority) {
       auto& level = levels_[priority];

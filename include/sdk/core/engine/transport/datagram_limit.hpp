@@ -24,13 +24,13 @@ class DatagramLimit {
     return std::min(std::max(inputs_.options.datagram_bytes, jumbo_bytes), path_bytes_);
   }
   // Returns the payload that fits into such a datagram.
-  std::uint32_t piece_bytes(std::uint32_t jumbo_bytes = 0) const noexcept {
+  std::uint32_t fragment_bytes(std::uint32_t jumbo_bytes = 0) const noexcept {
     return datagram_bytes(jumbo_bytes) - inputs_.options.sealed_bytes -
            static_cast<std::uint32_t>(sizeof(Datagram::Head));
   }
   // Lowers the limit to the next common MTU below a datagram that a router has rejected. Several
   // reports about equal datagrams therefore lower it only once.
-  void take_too_big(std::size_t bytes, std::uint64_t now_ns) noexcept {
+  void handle_too_big(std::size_t bytes, std::uint64_t now_ns) noexcept {
     constexpr std::uint64_t kRememberNs = 600 * kNsPerSecond;  // RFC 1191, 6.3
     rejected_bytes_ = static_cast<std::uint32_t>(bytes);
     for (const std::uint32_t size : {PathSize::kEthernet, PathSize::kNarrow, PathSize::kLeast}) {

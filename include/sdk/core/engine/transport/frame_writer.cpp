@@ -28,17 +28,17 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     const std::uint64_t transfer = acks.pop_accept();
     write_head(out, peer.id(), FrameKind::kAccept, &peer, now_ns);
     out.head.frame.transfer.set(transfer);
-  } else if (peer.take_probe_request()) {
+  } else if (peer.pop_probe_request()) {
     write_head(out, peer.id(), FrameKind::kProbe, &peer, now_ns);
-  } else if (const auto piece = next_piece(peer, now_ns)) {
-    write_piece(peer, *piece, out, now_ns);
-    if (peer.supports(agent_feature::kShared)) coalesce(peer, *piece, out, now_ns);
-  } else if (peer.take_echo_request()) {
+  } else if (const auto fragment = next_fragment(peer, now_ns)) {
+    write_fragment(peer, *fragment, out, now_ns);
+    if (peer.supports(agent_feature::kShared)) coalesce(peer, *fragment, out, now_ns);
+  } else if (peer.pop_echo_request()) {
     write_head(out, peer.id(), FrameKind::kProbe, nullptr, now_ns);
     if (peer.echo_ns() != 0) out.head.envelope.routing_key.set(peer.echo_ns());
     out.head.envelope.type = std::to_underlying(MessageType::kEcho);
     out.head.envelope.message_type.set(0);
-  } else if (peer.take_timeout_request() || acks.is_due()) {
+  } else if (peer.pop_timeout_request() || acks.is_due()) {
     write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
   } else {
     return false;
@@ -97,52 +97,53 @@ void FrameWriter::write_refusal(const Refusal& refusal, Datagram& out, std::uint
   f.extra.set(std::to_underlying(refusal.reason));
 }
 
-[[gnu::always_inline]] inline std::optional<Sender::Piece> FrameWriter::next_piece(
+[[gnu::always_inline]] inline std::optional<Sender::Piece> FrameWriter::next_fragment(
     Peer& peer, std::uint64_t now_ns) {
   if (peer.wait_for_pacing(now_ns)) return std::nullopt;
-  auto piece = peer.sender().next(
-      size_limit_.piece_bytes(std::min(inputs_.router.jumbo_bytes, peer.jumbo_bytes())), now_ns);
-  if (piece && throttle_.is_on() && (piece->message->flags & frame_flag::kReply) == 0) {
+  auto fragment = peer.sender().next(
+      size_limit_.fragment_bytes(std::min(inputs_.router.jumbo_bytes, peer.jumbo_bytes())), now_ns);
+  if (fragment && throttle_.is_on() && (fragment->message->flags & frame_flag::kReply) == 0) {
     peer.pace(throttle_, now_ns);
   }
   size_limit_.note_path(peer.sender().size());
-  return piece;
+  return fragment;
 }
 
-void FrameWriter::write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out,
-                              std::uint64_t now_ns) {
-  const Outgoing& message = *piece.message;
-  if (piece.is_repeated) tally_.count(Counter::kResent);
+void FrameWriter::write_fragment(Peer& peer, const Sender::Piece& fragment, Datagram& out,
+                                 std::uint64_t now_ns) {
+  const Outgoing& message = *fragment.message;
+  if (fragment.is_repeated) tally_.count(Counter::kResent);
   write_head(out, peer.id(), message.kind, &peer, now_ns);
-  out.body = fill_frame(peer, piece, out.head.frame, now_ns);
+  out.body = fill_frame(peer, fragment, out.head.frame, now_ns);
   out.alone = !peer.sender().path().may_join();
   Envelope& e = out.head.envelope;
   e.set_class_and_lifetime(message.priority, 0);
   e.flags = message_flag::kNotify;
   if (message.payload.is_compressed()) e.flags |= message_flag::kCompressed;
   e.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + out.body.size()));
-  e.sequence.set(piece.packet);
+  e.sequence.set(fragment.packet);
   if (message.key != 0) e.routing_key.set(message.key);
-  if (piece.bytes.from != 0) return;
+  if (fragment.bytes.from != 0) return;
   if (message.is_recorded) e.flags |= message_flag::kTrace;
   if (message.option_bytes != 0)
     message.source->write_options(insert_options(out, message.option_bytes));
 }
 
-Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f,
+Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& fragment, Frame& f,
                               std::uint64_t now_ns) {
-  const Outgoing& message = *piece.message;
+  const Outgoing& message = *fragment.message;
   f.flags = peer.supported_flags(message.flags);
   if ((message.flags & frame_flag::kPart) != 0 && peer.sender().path().is_scaled())
     f.flags |= frame_flag::kScaled;
   f.message_type.set(message.type);
-  f.packet.set(piece.packet);
+  f.packet.set(fragment.packet);
   f.transfer.set(message.transfer);
-  f.offset.set(piece.bytes.from);
+  f.offset.set(fragment.bytes.from);
   f.size.set(message.payload.size());
   f.extra.set(message.part);
-  if (message.source != nullptr) message.source->complete_frame(f, piece.is_repeated, now_ns);
-  return message.payload.bytes().subspan(piece.bytes.from, piece.bytes.to - piece.bytes.from);
+  if (message.source != nullptr) message.source->complete_frame(f, fragment.is_repeated, now_ns);
+  return message.payload.bytes().subspan(fragment.bytes.from,
+                                         fragment.bytes.to - fragment.bytes.from);
 }
 
 // The options lie between the envelope and the frame, so the frame and the payload are copied.
@@ -165,10 +166,10 @@ std::span<std::byte> FrameWriter::insert_options(Datagram& out, std::size_t opti
 void FrameWriter::coalesce(Peer& peer, const Sender::Piece& first, Datagram& out,
                            std::uint64_t now_ns) {
   constexpr std::uint32_t kWorthAsking = 64;
-  // At a local port, pieces may be longer than the other host takes; nothing small should become
+  // At a local port, fragments may be longer than the other host takes; nothing small should become
   // so.
   const std::uint32_t head = sizeof(Datagram::Head) + inputs_.options.sealed_bytes;
-  const std::uint32_t most = std::min(size_limit_.piece_bytes(inputs_.router.jumbo_bytes),
+  const std::uint32_t most = std::min(size_limit_.fragment_bytes(inputs_.router.jumbo_bytes),
                                       std::max(peer.jumbo_bytes(), PathSize::kEthernet) - head);
   auto used = static_cast<std::uint32_t>(out.body.size());
   if (!peer.sender().has_follower(first, used, most, now_ns)) return;
@@ -179,10 +180,10 @@ void FrameWriter::coalesce(Peer& peer, const Sender::Piece& first, Datagram& out
   if (used != 0) std::memcpy(body, out.body.data(), used);
   std::uint32_t followers = 0;
   do {
-    const std::optional<Sender::Piece> piece = peer.sender().next(most, now_ns);
-    if (!piece) break;
+    const std::optional<Sender::Piece> fragment = peer.sender().next(most, now_ns);
+    if (!fragment) break;
     Frame frame = out.head.frame;
-    const Bytes bytes = fill_frame(peer, *piece, frame, now_ns);
+    const Bytes bytes = fill_frame(peer, *fragment, frame, now_ns);
     store(body + used, frame);
     if (!bytes.empty()) std::memcpy(body + used + sizeof frame, bytes.data(), bytes.size());
     used += static_cast<std::uint32_t>(sizeof frame + bytes.size());

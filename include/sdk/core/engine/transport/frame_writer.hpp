@@ -53,19 +53,21 @@ class FrameWriter {
   }
   std::uint64_t terms_until_ns() const noexcept { return terms_until_ns_; }
   // Returns whether the terms were requested since the last call, so that the driver renews them.
-  bool take_terms_request() noexcept { return std::exchange(needs_terms_, false); }
+  bool pop_terms_request() noexcept { return std::exchange(needs_terms_, false); }
 
  private:
   // Takes the next fragment from the peer's Sender, which counts it as in flight, or returns
   // nullopt if the pacing or the window allows none. Under a rate limit, it delays the following
   // fragment, unless this one is of a reply. It also tells `size_limit_` of a narrow path.
-  std::optional<Sender::Piece> next_piece(Peer& peer, std::uint64_t now_ns);
+  std::optional<Sender::Piece> next_fragment(Peer& peer, std::uint64_t now_ns);
   // Writes the fragment's whole datagram, with the header options if it is a message's first one.
   // Counts a retransmission.
-  void write_piece(Peer& peer, const Sender::Piece& piece, Datagram& out, std::uint64_t now_ns);
+  void write_fragment(Peer& peer, const Sender::Piece& fragment, Datagram& out,
+                      std::uint64_t now_ns);
   // Writes the frame fields that describe the fragment, lets the MessageSource add its own, and
   // returns the fragment's payload.
-  static Bytes fill_frame(Peer& peer, const Sender::Piece& piece, Frame& f, std::uint64_t now_ns);
+  static Bytes fill_frame(Peer& peer, const Sender::Piece& fragment, Frame& f,
+                          std::uint64_t now_ns);
   // Appends further small messages to the datagram that contains `first`, if the router's terms
   // allow that. It also requests those terms.
   void coalesce(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns);

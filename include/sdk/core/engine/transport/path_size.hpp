@@ -52,14 +52,14 @@ class PathSize {
   // Chance can look the same, so the size holds only briefly at first. Returns whether it did.
   bool narrow(std::uint64_t now_ns) noexcept {
     constexpr std::uint32_t kEnough = 3;
-    constexpr std::uint32_t kMostTimes = 8;  // about 10 minutes, as in RFC 8899, 5.1.1
+    constexpr std::uint32_t kMaxTimes = 8;  // about 10 minutes, as in RFC 8899, 5.1.1
     if (losses_ < kEnough) return false;
     most_ = below(lost_);
     blocked_ = too_long_ = lost_;
     lost_ = losses_ = passed_ = 0;
     narrowed_ns_ = now_ns;
     until_ns_ = now_ns + (2 * kNsPerSecond << times_);
-    times_ = std::min(times_ + 1, kMostTimes);
+    times_ = std::min(times_ + 1, kMaxTimes);
     return true;
   }
 

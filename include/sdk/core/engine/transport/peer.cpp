@@ -22,7 +22,7 @@ bool Peer::set_incarnation(std::uint64_t incarnation) {
   return true;
 }
 
-void Peer::take_features(std::uint32_t word) noexcept {
+void Peer::handle_features(std::uint32_t word) noexcept {
   features_ = word & ((1U << agent_feature::kPatienceShift) - 1);
   knows_features_ = true;
   const std::uint64_t asked_ns = (word >> agent_feature::kPatienceShift) * kNsPerSecond;

@@ -57,9 +57,9 @@ class Peer {
   // Sets whether the next turn sends an echo request, which programs without this library answer.
   void set_echo_request(bool is_wanted) noexcept { pending_.echo = is_wanted; }
   // For the FrameWriter. Each returns whether that control frame waits, and clears the request.
-  bool take_probe_request() noexcept { return take(pending_.probe); }
-  bool take_echo_request() noexcept { return take(pending_.echo); }
-  bool take_timeout_request() noexcept { return take(pending_.timeout); }
+  bool pop_probe_request() noexcept { return take(pending_.probe); }
+  bool pop_echo_request() noexcept { return take(pending_.echo); }
+  bool pop_timeout_request() noexcept { return take(pending_.timeout); }
   // Call this for each throttled fragment. Delays the next one by the throttle's gap.
   void pace(Throttle& throttle, std::uint64_t now_ns) noexcept {
     throttle.sent(pacing_.next_ns, now_ns);
@@ -95,14 +95,14 @@ class Peer {
   }
 
   // Reads a frame's feature word, which also contains the idle timeout that the peer asks for.
-  void take_features(std::uint32_t word) noexcept;
+  void handle_features(std::uint32_t word) noexcept;
   bool knows_features() const noexcept { return knows_features_; }
   // `feature` is an agent_feature.
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
   // Adds a cancellation to the sender. The caller ensures that the peer gets a turn to send.
   void queue_cancel(std::uint64_t transfer);
   // Reads the peer's limits from a frame. Only acknowledgement frames state all of them.
-  void take_limits(const Frame& frame, std::uint64_t now_ns) noexcept {
+  void handle_limits(const Frame& frame, std::uint64_t now_ns) noexcept {
     Path& path = sender_.path();
     path.set_credit(frame.credit.get());
     if (frame.kind() != FrameKind::kAck) return;

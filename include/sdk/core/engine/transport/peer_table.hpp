@@ -64,7 +64,7 @@ class PeerTable {
   // Returns a time that is not later than the first peer's timer, or kNever.
   std::uint64_t next_ns() const noexcept { return timers_.next_ns(); }
   // Returns a peer whose timer has expired, or null. Schedule or remove that peer afterwards.
-  Peer* take_due(std::uint64_t now_ns) { return timers_.take_due(now_ns); }
+  Peer* pop_due(std::uint64_t now_ns) { return timers_.take_due(now_ns); }
 
   // Returns each peer's share of the socket's buffer, in KiB.
   std::uint16_t credit() const noexcept;

@@ -102,14 +102,14 @@ Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame,
   return peers_.find_or_add(envelope.source, now_ns);
 }
 
-void PeerTransport::take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
-                                         std::uint64_t now_ns, Sender::Arrived& arrived) {
+void PeerTransport::handle_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
+                                           std::uint64_t now_ns, Sender::Arrived& arrived) {
   peer.note_recognition(frame.heard.get() != 0 ? envelope.timestamp_ns.get() : 0);
-  peer.take_limits(frame, now_ns);
+  peer.handle_limits(frame, now_ns);
   peer.sender().acknowledge(frame.next.get(), frame.map.get(), now_ns, arrived);
 }
 
-Outgoing* PeerTransport::take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+Outgoing* PeerTransport::handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
   const auto reason = static_cast<RefuseReason>(frame.extra.get());
   Sender& sender = peer.sender();
   if (reason == RefuseReason::kRestarted) {
@@ -129,7 +129,7 @@ Outgoing* PeerTransport::take_refusal(Peer& peer, const Frame& frame, std::uint6
   return message;
 }
 
-void PeerTransport::take_cancel(Peer& peer, const Frame& frame) {
+void PeerTransport::handle_cancel(Peer& peer, const Frame& frame) {
   const std::uint64_t transfer = frame.transfer.get();
   peer.acks().add_cancel(frame);
   peer.incoming().drop_if(
@@ -137,8 +137,8 @@ void PeerTransport::take_cancel(Peer& peer, const Frame& frame) {
   peer.incoming().finish(transfer);  // The cancelled message may still arrive.
 }
 
-Outgoing* PeerTransport::take_notice(Peer& peer, std::uint32_t packet, const Envelope& about,
-                                     NoticeReason reason, std::uint64_t now_ns) {
+Outgoing* PeerTransport::handle_notice(Peer& peer, std::uint32_t packet, const Envelope& about,
+                                       NoticeReason reason, std::uint64_t now_ns) {
   const bool is_limited = reason == NoticeReason::kRateLimited;
   const bool congested = reason == NoticeReason::kCongested || is_limited;
   Outgoing* message = peer.sender().deny(packet, congested);
@@ -146,7 +146,7 @@ Outgoing* PeerTransport::take_notice(Peer& peer, std::uint32_t packet, const Env
   if (is_unroutable(reason)) {
     peer.sender().hold(*message, limits::kMissingNs / 2, now_ns);
   } else if (is_limited && (message->flags & frame_flag::kReply) == 0) {
-    take_rate_limit(about, now_ns);  // replies are not throttled: they end calls that have begun
+    handle_rate_limit(about, now_ns);  // replies are not throttled: they end calls that have begun
   } else if ((reason != NoticeReason::kCongested || is_quiet(peer, now_ns)) &&
              (reason != NoticeReason::kTooBig || size_limit_.is_exhausted())) {
     peer.sender().hold_longer(*message, now_ns);
@@ -154,7 +154,7 @@ Outgoing* PeerTransport::take_notice(Peer& peer, std::uint32_t packet, const Env
   return message;
 }
 
-void PeerTransport::take_rate_limit(const Envelope& about, std::uint64_t now_ns) {
+void PeerTransport::handle_rate_limit(const Envelope& about, std::uint64_t now_ns) {
   interruptions_.limited_ns = now_ns;
   throttle_.dropped(about.timestamp_ns.get() - inputs_.options.epoch_ns, now_ns);
 }
@@ -242,7 +242,7 @@ std::optional<bool> PeerTransport::peer_seals(const Id& agent) const noexcept {
 // new messages.
 bool PeerTransport::is_established(const Peer& peer, std::uint64_t now_ns) const noexcept {
   if (inputs_.sealing.mode == Seal::kOff) return peer.incarnation() != 0;
-  // The other agent must still have the channel when the piece arrives.
+  // The other agent must still have the channel when the fragment arrives.
   if (peer.identity()) {
     return now_ns < peer.heard_ns() + limits::kForgetNs - 40 * kNsPerSecond &&
            (inputs_.options.epoch_ns + now_ns) / kNsPerSecond + 1 < peer.identity()->until_s();

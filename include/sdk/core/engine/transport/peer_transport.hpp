@@ -79,11 +79,11 @@ class PeerTransport {
   Peer* admit_sender(const Envelope& envelope, const Frame& frame, FirstFrameRules rules,
                      std::uint64_t now_ns);
   // Reads the features that a frame states, or asks for them if they are needed.
-  void take_features(Peer& peer, const Frame& frame) const noexcept {
+  void handle_features(Peer& peer, const Frame& frame) const noexcept {
     if (frame.heard.get() == 0) {
-      peer.take_features(static_cast<std::uint32_t>(frame.map.get()));
+      peer.handle_features(static_cast<std::uint32_t>(frame.map.get()));
     } else if (frame.kind() == FrameKind::kAck || frame.kind() == FrameKind::kAccept) {
-      peer.take_features(frame.extra.get());
+      peer.handle_features(frame.extra.get());
     } else if (!peer.knows_features() && inputs_.options.compresses &&
                frame.kind() == FrameKind::kPiece) {
       peer.request_probe();  // A quick reply has replaced the acknowledgement with the features.
@@ -91,23 +91,23 @@ class PeerTransport {
   }
   // Reads the credit and the acknowledgement in a frame that names this agent's process. Moves the
   // messages that are now completely acknowledged from the peer's Sender to `arrived`.
-  static void take_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
-                                   std::uint64_t now_ns, Sender::Arrived& arrived);
+  static void handle_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
+                                     std::uint64_t now_ns, Sender::Arrived& arrived);
   // Marks a refused fragment for retransmission, after a pause if the peer is busy. Returns its
   // message, so that the owner can end it. Returns null if the message has ended, if the peer has
   // restarted, or if a reply or chunk only has to wait for room.
-  static Outgoing* take_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  static Outgoing* handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
   // Acknowledges a cancellation, and drops the fragments of its message. The transfer counts as
   // finished, so later copies are ignored.
-  static void take_cancel(Peer& peer, const Frame& frame);
+  static void handle_cancel(Peer& peer, const Frame& frame);
   // Handles a router's notice that the packet in `about` was not delivered. Returns the packet's
   // message, or null if that has ended. The packet will be sent again. Depending on the reason, the
   // message pauses, the window shrinks, or the agent slows down.
-  Outgoing* take_notice(Peer& peer, std::uint32_t packet, const Envelope& about,
-                        NoticeReason reason, std::uint64_t now_ns);
+  Outgoing* handle_notice(Peer& peer, std::uint32_t packet, const Envelope& about,
+                          NoticeReason reason, std::uint64_t now_ns);
   // Slows the agent down, because a rate limit has dropped the datagram with this envelope. It also
   // records the interruption, which extends timeouts.
-  void take_rate_limit(const Envelope& about, std::uint64_t now_ns);
+  void handle_rate_limit(const Envelope& about, std::uint64_t now_ns);
 
   // Returns whether the datagram's timestamp is so far off that it may be a replay.
   bool is_stale(const Envelope& envelope, std::uint64_t now_ns) const noexcept;

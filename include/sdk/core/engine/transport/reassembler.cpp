@@ -15,8 +15,8 @@ void copy_bytes(Bytes from, std::byte* to) noexcept {
   if (!from.empty()) std::memcpy(to, from.data(), from.size());
 }
 
-Range range_of(const Frame& frame, Bytes piece) noexcept {
-  return {frame.offset.get(), frame.offset.get() + static_cast<std::uint32_t>(piece.size())};
+Range range_of(const Frame& frame, Bytes fragment) noexcept {
+  return {frame.offset.get(), frame.offset.get() + static_cast<std::uint32_t>(fragment.size())};
 }
 
 bool is_compressed(const Received& in) noexcept {
@@ -27,7 +27,7 @@ bool is_compressed(const Received& in) noexcept {
 
 Assembled Reassembler::begin(const Received& in, const Frame& frame, bool has_room,
                              std::uint64_t now_ns) {
-  const Bytes piece = in.payload.subspan(sizeof frame);
+  const Bytes fragment = in.payload.subspan(sizeof frame);
   const std::uint32_t size = frame.size.get();
   if (size > SLUICE_MAX_MESSAGE_BYTES || size > memory_.limit())
     return {nullptr, RefuseReason::kTooLarge};
@@ -39,8 +39,8 @@ Assembled Reassembler::begin(const Received& in, const Frame& frame, bool has_ro
   if (identity_) message->caller = identity_;
   message->type = frame.message_type.get();
   if (starts_transfer(frame) && frame.offset.get() == 0) in.copy_options_to(*message);
-  copy_bytes(piece, message->bytes() + frame.offset.get());
-  if (piece.size() == size) {
+  copy_bytes(fragment, message->bytes() + frame.offset.get());
+  if (fragment.size() == size) {
     const RefuseReason refused = is_compressed(in) ? decompress(message) : RefuseReason::kNone;
     if (refused == RefuseReason::kNone) return {std::move(message)};
     memory_.release(size);
@@ -51,20 +51,20 @@ Assembled Reassembler::begin(const Received& in, const Frame& frame, bool has_ro
                                                    .is_reply = is_reply(frame),
                                                    .last_ns = now_ns});
   added.message = std::move(message);
-  added.have.add(range_of(frame, piece));
+  added.have.add(range_of(frame, fragment));
   return {};
 }
 
 Assembled Reassembler::extend(Incoming& incoming, const Received& in, const Frame& frame,
                               bool rejects_mixed, std::uint64_t now_ns) {
-  const Bytes piece = in.payload.subspan(sizeof frame);
+  const Bytes fragment = in.payload.subspan(sizeof frame);
   const std::uint32_t size = frame.size.get();
   MessagePtr& message = incoming.message;
   const bool is_mixed = (in.caller == nullptr) != (message->caller == nullptr);
   if (message->size != size || (rejects_mixed && is_mixed) ||
-      !incoming.have.add(range_of(frame, piece)))
+      !incoming.have.add(range_of(frame, fragment)))
     return {nullptr, RefuseReason::kAbandoned};
-  copy_bytes(piece, message->bytes() + frame.offset.get());
+  copy_bytes(fragment, message->bytes() + frame.offset.get());
   if (frame.offset.get() == 0 && starts_transfer(frame)) in.copy_options_to(*message);
   if (in.caller == nullptr) message->caller.reset();
   incoming.last_ns = now_ns;

@@ -1,4 +1,4 @@
-// Reassembles the messages of one peer from their fragments (pieces), and decompresses them. It
+// Reassembles the messages of one peer from their fragments, and decompresses them. It
 // also remembers which transfers have ended, so that none is delivered twice. A message counts
 // against the memory budget from its first fragment on. Has no clock; one thread.
 #pragma once

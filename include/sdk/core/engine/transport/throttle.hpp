@@ -19,7 +19,7 @@ class Throttle {
   void dropped(std::uint64_t sent_ns, std::uint64_t now_ns) noexcept {
     dropped_ns_ = now_ns;
     if (is_on() && sent_ns < slowed_ns_) return;
-    gap_ns_ = std::clamp(2 * gap_ns_, kLeastNs, kMostNs);
+    gap_ns_ = std::clamp(2 * gap_ns_, kLeastNs, kMaxNs);
     slowed_ns_ = eased_ns_ = now_ns;
   }
   // Call this for each datagram that is sent while is_on(). Advances `next_ns`, the earliest time
@@ -38,7 +38,7 @@ class Throttle {
 
  private:
   static constexpr std::uint64_t kLeastNs = 4000;  // The first and the largest gap.
-  static constexpr std::uint64_t kMostNs = 250 * kNsPerMs;
+  static constexpr std::uint64_t kMaxNs = 250 * kNsPerMs;
 
   std::uint64_t gap_ns_ = 0;      // the time between datagrams, or 0 while the throttle is off
   std::uint64_t dropped_ns_ = 0;  // when the latest drop was reported
