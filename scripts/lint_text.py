@@ -23,6 +23,13 @@ NEAR = r"dataplane/(pipeline|table|worker|obs)/"
 TESTS = r"tests/"
 # Where new constants are called kMax..., as a regex at the start of the path. "." means the whole tree.
 SAYS_MAX = r"include/sdk/core/"
+# A field of a Frame. An Envelope also has a message type, and is called envelope, e or about.
+FRAME_FIELD = "packet|incarnation|next|heard|map|transfer|offset|size|extra|credit|key"
+RAW_FRAME_FIELD = "|".join([
+    rf"(\.|->)({FRAME_FIELD})\.(get|set|raw)\(",
+    r"(?<!envelope)(?<!\be)(?<!\babout)(\.|->)message_type\.(get|set|raw)\(",
+    rf"(\bframe|<Frame>\(.*\))(\.|->)(version_and_kind|flags|message_type|{FRAME_FIELD})\b(?!\()",
+])
 MAX_LINES = 600
 MAX_COLUMNS = 100  # C++; scripts and build files get a little more
 MAX_COLUMNS_ELSEWHERE = 120
@@ -69,6 +76,8 @@ RULES = [
     ("using-namespace", r".", r"$^",
      r"^using\s+namespace\s+(?!std::(literals|\w+_literals|literals::\w+)\s*;)",
      "no using-directive at file scope"),
+    ("frame-field", r"include/sdk/", r"$^", RAW_FRAME_FIELD,
+     "its meaning depends on the frame's kind; use sluice/wire/frame_views.hpp or frame_writers.hpp"),
     # Only definitions are matched, because new files also use the constants of older files.
     ("maximum", SAYS_MAX, r"$^", r"\bkMost\w*(?=\s*(=(?!=)|\{))", "call an upper limit kMax..."),
 ]
@@ -243,6 +252,12 @@ CASES = [
     ("tests/unit/a.cpp", "TEST(A, DISABLED_x) {}\n", "skip"),
     ("controlplane/api/a.cpp", "using namespace sluice;\n", "using-namespace"),
     ("controlplane/api/a.cpp", "using namespace std::chrono_literals;\n", None),
+    ("include/sdk/core/a.cpp", "int x = ack.offset.get();\n", "frame-field"),
+    ("include/sdk/core/a.cpp", "void g() { f->message_type.set(1); }\n", "frame-field"),
+    ("include/sdk/core/a.cpp", "int x = out.head.frame.flags;\n", "frame-field"),
+    ("include/sdk/core/a.cpp", "int x = load<Frame>(in.data()).flags;\n", "frame-field"),
+    ("include/sdk/core/a.cpp", "int x = frame.offset() + in.envelope.message_type.get();\n", None),
+    ("tests/unit/a.cpp", "int x = frame.offset.get();\n", None),
     ("include/sdk/core/a.cpp", "constexpr int kMostRows = 1;\n", "maximum"),
     ("include/sdk/core/a.cpp", "constexpr Size kMost{1};\n", "maximum"),
     ("include/sdk/core/a.cpp", "bool b = older::kMostRows == kMaxRows;\n", None),

@@ -133,6 +133,7 @@ inline constexpr std::uint16_t kPass = 2;     // the claim `call` of its pass do
 inline constexpr std::uint16_t kClear = 3;    // the receiver takes only sealed messages for this
 }  // namespace denied_type
 
+// The SDK uses these fields only through frame_views.hpp and frame_writers.hpp.
 struct Frame {
   std::uint8_t version_and_kind;  // version in bits 4-7, FrameKind in bits 0-3
   std::uint8_t flags;
@@ -160,10 +161,6 @@ struct Frame {
   Big16 key;     // number of the key that seals the payload; 0: not sealed
 
   FrameKind kind() const noexcept { return static_cast<FrameKind>(version_and_kind & 15); }
-  // For the refusal kBusy.
-  bool announces_successor() const noexcept {
-    return message_type.get() == busy_type::kLeaving && size.get() == kAtWorkSize;
-  }
 };
 
 static_assert(sizeof(Frame) == agent_frame::kHeaderBytes && alignof(Frame) == 1);

@@ -120,10 +120,7 @@ void Sealer::note_key(const Id& sender, std::uint16_t key) {
 bool Sealer::takes_refusal(Bytes opened, std::uint64_t now_ns) noexcept {
   constexpr std::uint64_t kKeptNs = 10 * kNsPerSecond;
   const Frame frame = load<Datagram::Head>(opened.data()).frame;
-  if (frame.kind() != FrameKind::kRefuse ||
-      frame.extra.get() != std::to_underlying(RefuseReason::kNoKey)) {
-    return false;
-  }
+  if (!FrameView(frame).refuses(RefuseReason::kNoKey)) return false;
   members_key_ = last_key_;
   members_key_until_ns_ = now_ns + kKeptNs;
   return true;
@@ -140,7 +137,7 @@ bool Sealer::seal(Datagram& datagram, std::vector<std::byte>& buffer) {
   e.flags |= message_flag::kEncrypted;
   e.payload_length.set(static_cast<std::uint16_t>(e.payload_length.get() + kMoreBytes));
   const std::uint16_t key = key_for(e);
-  datagram.head.frame.key.set(key);
+  HeaderWriter(datagram.head.frame).set_payload_key(key);
   buffer.resize(piece.size() + kMoreBytes);
   std::memcpy(buffer.data(), start_.data(), kStartBytes);
   store(buffer.data() + kStartBytes, Big64(++counter_));
@@ -158,7 +155,7 @@ bool Sealer::has_key(Bytes datagram) const noexcept {
   if (datagram.size() < sizeof(Datagram::Head) + kMoreBytes) return false;
   const auto head = load<Datagram::Head>(datagram.data());
   return (head.envelope.flags & message_flag::kEncrypted) != 0 &&
-         keys_.contains(head.frame.key.get());
+         keys_.contains(head.view().payload_key());
 }
 
 std::optional<Bytes> Sealer::open(Bytes datagram) {
@@ -166,11 +163,12 @@ std::optional<Bytes> Sealer::open(Bytes datagram) {
   if (!has_key(datagram)) return std::nullopt;
   auto head = load<Datagram::Head>(datagram.data());
   if (head.envelope.payload_length.get() + kEnvelopeBytes != datagram.size()) return std::nullopt;
-  const Key& key = keys_.at(head.frame.key.get());
+  const std::uint16_t number = head.view().payload_key();
+  const Key& key = keys_.at(number);
   const Bytes sealed = datagram.subspan(sizeof head);
   const std::size_t size = sealed.size() - kMoreBytes;
   std::string name(reinterpret_cast<const char*>(sealed.data()), kStartBytes);
-  name.append(reinterpret_cast<const char*>(&head.frame.key), sizeof head.frame.key);
+  name.append(reinterpret_cast<const char*>(&number), sizeof number);
   if (opens_.size() >= kMostStarts) opens_.clear();
   const auto [derived, is_new] = opens_.try_emplace(name);
   if (is_new) derived->second = derive(key, load<Start>(sealed.data()));
@@ -186,10 +184,10 @@ std::optional<Bytes> Sealer::open(Bytes datagram) {
     opens_.erase(name);  // anybody may send a new start
     return std::nullopt;
   }
-  note_key(head.envelope.source, head.frame.key.get());
+  note_key(head.envelope.source, number);
   head.envelope.flags &= static_cast<std::uint8_t>(~message_flag::kEncrypted);
   head.envelope.payload_length.set(static_cast<std::uint16_t>(sizeof head.frame + size));
-  head.frame.key.set(0);
+  HeaderWriter(head.frame).set_payload_key(0);
   store(opened_.data(), head);
   return Bytes(opened_.data(), sizeof head + size);
 }

@@ -44,7 +44,7 @@ void Demultiplexer::handle_frames(Received in, std::uint64_t now_ns) {
   for (std::uint32_t followers = 0;; ++followers) {
     const Bytes all = in.payload;
     const auto frame = load<Frame>(all.data());
-    const std::size_t own = sizeof frame + frame.size.get();
+    const std::size_t own = sizeof frame + FragmentView(FrameView(frame)).message_bytes();
     if (frame.kind() != FrameKind::kPiece || own >= all.size() ||
         followers == FrameWriter::kMaxFollowers || !has_frame({in.envelope, all.subspan(own)}) ||
         load<Frame>(all.data() + own).kind() != FrameKind::kPiece) {
@@ -56,37 +56,36 @@ void Demultiplexer::handle_frames(Received in, std::uint64_t now_ns) {
   }
 }
 
-FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope,
-                                         const Frame& frame) const noexcept {
+FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope, FrameView frame) const noexcept {
   const FrameKind kind = frame.kind();
   // A list may be the first frame of a replica that works on an offer to all.
   const bool is_stray_list = kind == FrameKind::kAtWork && caller_.offers().open().size() == 0;
   // A refusal would fail an offer to a capability, which another replica may still accept.
   const bool is_offer_by_name = kind == FrameKind::kOffer && names_receiver(envelope);
   return {.adds_peer = kind != FrameKind::kAck && !is_stray_list,
-          .reports_clock = frame.packet.get() != 0 || is_offer_by_name};
+          .reports_clock = frame.packet() != 0 || is_offer_by_name};
 }
 
 // This function and the next are inlined, because they run for every frame.
 [[gnu::always_inline]] inline Peer* Demultiplexer::identify_sender(const Received& in,
-                                                                   const Frame& frame,
+                                                                   FrameView frame,
                                                                    std::uint64_t now_ns) {
-  if (is_superseded(frame)) {
-    if (transport_.believes_superseded(frame, now_ns) &&
-        lifecycle_.renew_incarnation(frame.transfer.get(), now_ns))
+  if (frame.refuses(RefuseReason::kSuperseded)) {
+    const RefusalView refusal(frame);
+    if (transport_.believes_superseded(refusal, now_ns) &&
+        lifecycle_.renew_incarnation(refusal.later_incarnation(), now_ns))
       tally_.lose(Counter::kFileShared);
     return nullptr;
   }
   Peer* peer = transport_.peers().find(in.envelope.source);
-  if (peer == nullptr || peer->incarnation() != frame.incarnation.get()) {
+  if (peer == nullptr || peer->incarnation() != frame.incarnation()) {
     peer = transport_.admit_sender(in.envelope, frame, rules_for(in.envelope, frame), now_ns);
     if (peer == nullptr) return nullptr;
-    if (peer->set_incarnation(frame.incarnation.get()))
-      lifecycle_.handle_restart(*peer, frame, now_ns);
+    if (peer->set_incarnation(frame.incarnation())) lifecycle_.handle_restart(*peer, frame, now_ns);
   }
   peer->note_frame(in.caller, now_ns);
   const std::uint64_t own = inputs_.options.incarnation;
-  if (frame.heard.get() == static_cast<std::uint32_t>(own) || frame.heard.get() == 0) return peer;
+  if (frame.is_addressed_to(own) || !frame.knows_receiver()) return peer;
   // Agents of release 0.2.0 do not report that they know a later process, but it shows here.
   if (peer->recognised_before(in.envelope.timestamp_ns.get()) &&
       lifecycle_.renew_incarnation(own, now_ns))
@@ -97,9 +96,12 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope,
 
 [[gnu::always_inline]] inline void Demultiplexer::handle_acknowledgement(Peer& peer,
                                                                          const Received& in,
-                                                                         const Frame& frame,
+                                                                         FrameView frame,
                                                                          std::uint64_t now_ns) {
-  if (frame.kind() == FrameKind::kAck) CallerSide::note_queue(peer, frame);
+  if (frame.kind() == FrameKind::kAck) {
+    CallerSide::note_queue(peer, AckView(frame));
+    peer.handle_limits(AckView(frame), now_ns);
+  }
   PeerTransport::handle_acknowledgement(peer, in.envelope, frame, now_ns, arrived_);
   std::uint64_t first_cancelled = UINT64_MAX;
   for (const auto& message : arrived_) {
@@ -116,54 +118,48 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope,
     confirm_released_records(caller_.calls(), peer, first_cancelled);
 }
 
-void Demultiplexer::handle_fragment(Peer& peer, const Received& in, const Frame& frame,
+void Demultiplexer::handle_fragment(Peer& peer, const Received& in, FragmentView frame,
                                     std::uint64_t now_ns) {
-  const bool has_records = frame.flags == frame_flag::kRecords;
-  const bool is_reply = (frame.flags & frame_flag::kReply) != 0;
-  const bool is_part = (frame.flags & frame_flag::kPart) != 0 && !has_records;
-  const bool is_first = (frame.flags & frame_flag::kMore) != 0;
-  if (!is_valid_fragment(in, frame) ||
-      ((frame.flags & frame_flag::kPost) != 0 && in.caller == nullptr) ||
-      (is_first && (is_reply || is_part)) || (is_part && !is_reply && frame.extra.get() == 0)) {
+  if (!frame.is_valid(in.payload.size() - sizeof(Frame)) ||
+      (frame.is_post() && in.caller == nullptr)) {
     ++tally_.protocol().malformed;
     return;
   }
-  if (is_reply) return caller_.replies().handle_fragment(peer, in, frame, now_ns);
-  if (is_part) return server_.streams().handle_fragment(peer, in, frame, now_ns);
-  if (has_records) return server_.records().handle_fragment(peer, in, frame, now_ns);
-  if (frame.flags == frame_flag::kSingleRecord)
-    return server_.records().handle_single(peer, in, frame, now_ns);
+  if (frame.is_reply()) return caller_.replies().handle_fragment(peer, in, frame, now_ns);
+  if (frame.is_chunk()) return server_.streams().handle_fragment(peer, in, frame, now_ns);
+  if (frame.has_records())
+    return server_.records().handle_fragment(peer, in, RecordsView(frame), now_ns);
+  if (frame.is_single_record()) return server_.records().handle_single(peer, in, frame, now_ns);
   server_.messages().handle_fragment(peer, in, frame, now_ns);
 }
 
 void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
-  const auto frame = load<Frame>(in.payload.data());
+  const auto header = load<Frame>(in.payload.data());
+  const FrameView frame(header);
   Peer* peer = identify_sender(in, frame, now_ns);
   if (peer == nullptr) return;
   transport_.handle_features(*peer, frame);
   const std::uint64_t oldest = peer->sender().oldest_transfer();
-  if (frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation))
+  if (frame.is_addressed_to(inputs_.options.incarnation))
     handle_acknowledgement(*peer, in, frame, now_ns);
   switch (frame.kind()) {
     case FrameKind::kPiece:
-      handle_fragment(*peer, in, frame, now_ns);
+      handle_fragment(*peer, in, FragmentView(frame), now_ns);
       break;
     case FrameKind::kOffer:
-      handle_offer(*peer, in, frame, now_ns);
+      handle_offer(*peer, in, OfferView(frame), now_ns);
       break;
     case FrameKind::kAccept:
-      caller_.selector().handle_accept(*peer, frame, now_ns);
+      caller_.selector().handle_accept(*peer, AcceptView(frame), now_ns);
       break;
     case FrameKind::kRefuse:
-      handle_refusal(*peer, frame, now_ns);
+      handle_refusal(*peer, RefusalView(frame), now_ns);
       break;
     case FrameKind::kCancel:
-      PeerTransport::handle_cancel(*peer, frame);
-      server_.admission().withdraw(peer->id(), frame.transfer.get());
-      server_.requests().cancel(*peer, frame.transfer.get());
+      handle_cancel(*peer, CancelView(frame));
       break;
     case FrameKind::kAtWork:
-      caller_.replies().handle_list(*peer, in.payload.subspan(sizeof frame), now_ns);
+      caller_.replies().handle_list(*peer, in.payload.subspan(sizeof header), now_ns);
       break;
     case FrameKind::kProbe:
       peer->acks().send_now();
@@ -179,7 +175,7 @@ void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
   transport_.peers().schedule(*peer);
 }
 
-void Demultiplexer::handle_offer(Peer& peer, const Received& in, const Frame& frame,
+void Demultiplexer::handle_offer(Peer& peer, const Received& in, OfferView frame,
                                  std::uint64_t now_ns) {
   server_.gatekeeper().handle_offer(peer, in, frame, now_ns);
   // Agents of release 0.2.0 only go on offering if they know a later process. Lost accepts look the
@@ -191,25 +187,31 @@ void Demultiplexer::handle_offer(Peer& peer, const Received& in, const Frame& fr
   (void)lifecycle_.renew_incarnation(inputs_.options.incarnation, now_ns);
 }
 
-void Demultiplexer::handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
-  const std::uint32_t number = frame.extra.get();
-  if (number == 0 || number > kMaxRefuseReason) return;
-  const auto reason = static_cast<RefuseReason>(number);
-  if (reason == RefuseReason::kBusy && frame.announces_successor() && frame.transfer.get() == 0)
+void Demultiplexer::handle_refusal(Peer& peer, RefusalView refusal, std::uint64_t now_ns) {
+  if (!refusal.has_known_reason()) return;
+  const RefuseReason reason = refusal.reason();
+  if (reason == RefuseReason::kBusy && refusal.busy().announces_successor() &&
+      refusal.transfer() == 0)
     CallerSide::note_successor(peer);
   // Without a packet number, the refusal concerns an offer of either agent.
-  if (frame.offset.get() == 0) {
-    if (!caller_.selector().handle_refusal(peer, frame, now_ns) &&
+  if (refusal.refused_packet() == 0) {
+    if (!caller_.selector().handle_refusal(peer, refusal, now_ns) &&
         reason == RefuseReason::kAbandoned)
-      server_.gatekeeper().handle_returned_ticket(peer, frame.transfer.get());
+      server_.gatekeeper().handle_returned_ticket(peer, refusal.transfer());
     return;
   }
-  Outgoing* message = PeerTransport::handle_refusal(peer, frame, now_ns);
-  if (message == nullptr || caller_.recovery().handle_refusal(peer, *message, frame, now_ns))
+  Outgoing* message = PeerTransport::handle_refusal(peer, refusal, now_ns);
+  if (message == nullptr || caller_.recovery().handle_refusal(peer, *message, refusal, now_ns))
     return;
   const std::unique_ptr<Outgoing> removed = peer.sender().remove(message);
   if ((removed->flags & frame_flag::kReply) != 0)
     server_.requests().cancel(peer, removed->transfer);
+}
+
+void Demultiplexer::handle_cancel(Peer& peer, CancelView cancel) {
+  PeerTransport::handle_cancel(peer, cancel);
+  server_.admission().withdraw(peer.id(), cancel.transfer());
+  server_.requests().cancel(peer, cancel.transfer());
 }
 
 // Handles frames that cannot be decrypted. An agent accepts only one kind of them: the refusal
@@ -218,24 +220,21 @@ void Demultiplexer::handle_refusal(Peer& peer, const Frame& frame, std::uint64_t
 bool Demultiplexer::handle_unreadable(Bytes datagram, std::uint64_t now_ns) {
   const auto in = parse(datagram);
   if (!in || !has_frame(*in) || is_for_another(in->envelope, inputs_.options.self)) return false;
-  const auto frame = load<Frame>(in->payload.data());
+  const auto header = load<Frame>(in->payload.data());
+  const FrameView frame(header);
   if (frame.kind() == FrameKind::kPiece || frame.kind() == FrameKind::kOffer) {
     if (!is_mirrored(in->envelope))
       transport_.refusals().refuse(in->envelope.source, frame, RefuseReason::kNoKey);
     return true;
   }
   const bool is_refusal =
-      frame.kind() == FrameKind::kRefuse &&
-      frame.extra.get() == std::to_underlying(RefuseReason::kNoKey) &&
-      frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation);
+      frame.refuses(RefuseReason::kNoKey) && frame.is_addressed_to(inputs_.options.incarnation);
   Peer* peer = is_refusal ? transport_.peers().find_or_add(in->envelope.source, now_ns) : nullptr;
   if (peer == nullptr) return true;
-  handle_refusal(*peer, frame, now_ns);
-  for (Frame further = frame;
-       const std::uint32_t packet : peer->sender().followers_of(frame.offset.get())) {
-    further.offset.set(packet);
-    handle_refusal(*peer, further, now_ns);
-  }
+  const RefusalView refusal(frame);
+  handle_refusal(*peer, refusal, now_ns);
+  for (const std::uint32_t packet : peer->sender().followers_of(refusal.refused_packet()))
+    handle_refusal(*peer, refusal.for_packet(packet), now_ns);
   transport_.peers().schedule(*peer);
   return true;
 }

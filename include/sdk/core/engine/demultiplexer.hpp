@@ -37,25 +37,27 @@ class Demultiplexer {
   void handle_frame(const Received& in, std::uint64_t now_ns);
   // Returns whether this frame from an unknown process may add a peer, and whether its sender is
   // told of a wrong clock.
-  FirstFrameRules rules_for(const Envelope& envelope, const Frame& frame) const noexcept;
+  FirstFrameRules rules_for(const Envelope& envelope, FrameView frame) const noexcept;
   // Finds or adds the peer that has sent the frame, notes that it is alive, and handles its
   // restart. Renews this agent's incarnation if the frame shows that a later process has used its
   // name. Returns null for such a frame, for one that the transport does not admit, and for one to
   // an earlier process of this agent, which is refused.
-  Peer* identify_sender(const Received& in, const Frame& frame, std::uint64_t now_ns);
+  Peer* identify_sender(const Received& in, FrameView frame, std::uint64_t now_ns);
   // Gives the frame's acknowledgement to the transport, and tells the caller and the server which
-  // of their messages and chunks have arrived. A kAck frame also updates the peer's ReceiverQueue.
-  void handle_acknowledgement(Peer& peer, const Received& in, const Frame& frame,
+  // of their messages and chunks have arrived. A kAck frame also states the peer's limits.
+  void handle_acknowledgement(Peer& peer, const Received& in, FrameView frame,
                               std::uint64_t now_ns);
   // Validates a fragment, and passes it to the receiver of replies, chunks, records or messages.
-  void handle_fragment(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_fragment(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns);
   // Lets the Gatekeeper answer an offer. If a peer of release 0.2.0 keeps ignoring the accept
   // frames, it may know a later process, so an idle agent then renews its incarnation.
-  void handle_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_offer(Peer& peer, const Received& in, OfferView frame, std::uint64_t now_ns);
   // Dispatches a refuse frame. It announces a successor, refuses an offer, returns a ticket, or
   // refuses a fragment. The transport and the fragment's call then wait, retry or fail. A reply
   // that is refused for good is dropped, and its request is cancelled.
-  void handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void handle_refusal(Peer& peer, RefusalView refusal, std::uint64_t now_ns);
+  // Stops receiving the message, and cancels its ticket or its request.
+  void handle_cancel(Peer& peer, CancelView cancel);
   // Handles a router's report that it could not deliver a datagram. The transport resends, slows
   // down or lowers the datagram size, and the affected calls wait, retry or fail.
   void handle_notice(const Received& in, std::uint64_t now_ns);

@@ -208,8 +208,8 @@ class Engine {
     return caller_.selector().note_hello(from, offer, problem);
   }
   // Rejects a plaintext answer to an offer, because encryption is required.
-  void take_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns) {
-    caller_.selector().handle_clear_answer(from, frame, now_ns);
+  void take_clear_answer(const Id& from, std::uint64_t offer, std::uint64_t now_ns) {
+    caller_.selector().handle_clear_answer(from, offer, now_ns);
   }
 
   // All options except the agent's identity may be changed at any time.

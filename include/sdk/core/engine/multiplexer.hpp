@@ -18,7 +18,7 @@ namespace sluice::agentlib {
   transport.size_limit().advance(now_ns);
   if (!transport.refusals().empty()) {
     transport.writer().write_refusal(transport.refusals().pop(), out, now_ns);
-    server.gatekeeper().complete_refusal(out.head.frame);
+    server.gatekeeper().complete_refusal(RefusalWriter(out.head.frame));
     return true;
   }
   while (server.admission().is_due())

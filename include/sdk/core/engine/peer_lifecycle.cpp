@@ -24,12 +24,12 @@ void PeerLifecycle::advance(Peer& peer, std::uint64_t now_ns) {
   transport_.peers().schedule(peer);
 }
 
-void PeerLifecycle::handle_restart(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
-  const bool names_packet = frame.kind() == FrameKind::kRefuse && frame.offset.get() != 0 &&
-                            frame.extra.get() == std::to_underlying(RefuseReason::kRestarted);
+void PeerLifecycle::handle_restart(Peer& peer, FrameView frame, std::uint64_t now_ns) {
+  const std::uint32_t refused =
+      frame.refuses(RefuseReason::kRestarted) ? RefusalView(frame).refused_packet() : 0;
   server_.note_restart(peer);
   CallerSide::note_restart(peer);
-  end_transfers(peer, names_packet ? frame.offset.get() : peer.sender().next_packet(),
+  end_transfers(peer, refused != 0 ? refused : peer.sender().next_packet(),
                 "the other agent's program has restarted", now_ns);
 }
 

@@ -20,7 +20,7 @@ class PeerLifecycle {
   void advance(Peer& peer, std::uint64_t now_ns);
   // Delivers the waiting records of the peer's previous process, forgets what that process has
   // said, and calls end_transfers(). `frame` is the new process's first one.
-  void handle_restart(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void handle_restart(Peer& peer, FrameView frame, std::uint64_t now_ns);
   // Takes an incarnation later than `known`, because peers know a later process with this agent's
   // name. To them this is a restart, so it ends what they will forget. Returns false if the last
   // renewal was too recent, or if the later process is this agent's successor.

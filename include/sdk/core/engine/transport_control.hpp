@@ -27,16 +27,16 @@ class TransportControl {
   }
   // Queues the refusal kRestarted if the frame expects an answer from another process of this
   // agent. Returns whether it did.
-  bool refuse_earlier(const Id& from, const Frame& frame) {
+  bool refuse_earlier(const Id& from, FrameView frame) {
     return transport_.refuse_earlier(from, frame);
   }
   // Queues the refusal kClock if the offer names this agent, and its timestamp is over 75 s off.
   void refuse_if_clocks_differ(const Datagram::Head& offer, std::uint64_t now_ns) {
     if (names_receiver(offer.envelope) && transport_.is_stale(offer.envelope, now_ns))
-      transport_.refusals().refuse(offer.envelope.source, offer.frame, RefuseReason::kClock);
+      transport_.refusals().refuse(offer.envelope.source, offer.view(), RefuseReason::kClock);
   }
   // Queues and counts a refusal which says that the frame should have been encrypted.
-  void refuse_plaintext(const Id& from, const Frame& frame) {
+  void refuse_plaintext(const Id& from, MessageView frame) {
     transport_.refusals().deny(from, frame, denied_type::kClear);
   }
 

@@ -10,19 +10,14 @@ namespace sluice::agentlib {
 namespace {
 
 // Whether its sender has the feature; nullopt if this frame does not tell.
-std::optional<bool> shows(const Frame& frame, std::uint32_t feature) noexcept {
-  if (frame.heard.get() == 0) return (frame.map.get() & feature) != 0;
-  if (frame.kind() != FrameKind::kAck && frame.kind() != FrameKind::kAccept) return std::nullopt;
-  return (frame.extra.get() & feature) != 0;
+std::optional<bool> shows(FrameView frame, std::uint32_t feature) noexcept {
+  const auto features = frame.features();
+  if (!features) return std::nullopt;
+  return (*features & feature) != 0;
 }
 
-bool begins_message(const Frame& frame) noexcept {
+bool begins_message(FrameView frame) noexcept {
   return frame.kind() == FrameKind::kPiece || frame.kind() == FrameKind::kOffer;
-}
-
-bool refuses_for_key(const Frame& frame) noexcept {
-  return frame.kind() == FrameKind::kRefuse &&
-         frame.extra.get() == std::to_underlying(RefuseReason::kNoKey);
 }
 
 Bytes bytes_of_frame(const Datagram::Head& head) noexcept {
@@ -102,11 +97,11 @@ void Channels::refresh(std::uint64_t now_ns) {
 
 bool Channels::seal(Datagram& datagram, std::vector<std::byte>& buffer, std::uint64_t now_ns) {
   const Envelope& e = datagram.head.envelope;
-  const Frame& frame = datagram.head.frame;
+  const FrameView frame = datagram.head.view();
   if (e.type != std::to_underlying(MessageType::kData) || frame.kind() == FrameKind::kOffer)
     return true;
   if ((e.flags & message_flag::kCapability) != 0) return !is_required();  // from before the change
-  if (refuses_for_key(frame)) return true;
+  if (frame.refuses(RefuseReason::kNoKey)) return true;
   SealLink* link = links_.find(e.destination);
   Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
   if (channel == nullptr) return sends_plaintext(datagram, now_ns);
@@ -146,7 +141,8 @@ bool Channels::classify(Bytes datagram, std::uint64_t now_ns) {
                now_ns);
     return true;
   }
-  if (!is_required() && shows(load<Frame>(in->payload.data()), agent_feature::kMustSeal) == true)
+  const auto frame = load<Frame>(in->payload.data());
+  if (!is_required() && shows(FrameView(frame), agent_feature::kMustSeal) == true)
     recheck_seal_mode(in->envelope, now_ns);
   const Bytes header = datagram.first(in->envelope.header_bytes());
   if (const Bytes seal = find_option(header, OptionKind::kSeal); seal.size() == sizeof(SealOption))
@@ -158,12 +154,12 @@ bool Channels::classify(Bytes datagram, std::uint64_t now_ns) {
   if (const Bytes welcome = find_option(header, OptionKind::kWelcome); !welcome.empty())
     return handle_welcome(*in, load<ChannelOption>(welcome.data()).channel.get(), now_ns), true;
   if (!is_on()) return false;
-  const Datagram::Head head{in->envelope, load<Frame>(in->payload.data())};
+  const Datagram::Head head{in->envelope, frame};
   // The driver refuses what is encrypted with payload-keys.
-  if ((in->envelope.flags & message_flag::kEncrypted) != 0 && begins_message(head.frame))
+  if ((in->envelope.flags & message_flag::kEncrypted) != 0 && begins_message(head.view()))
     return false;
   if (head.frame.kind() == FrameKind::kOffer &&
-      shows(head.frame, agent_feature::kSeals).value_or(false))
+      shows(head.view(), agent_feature::kSeals).value_or(false))
     return handle_offer(head, now_ns), true;
   if (!is_required()) return handle_clear(head, now_ns);
   refuse_clear(head, now_ns);
@@ -190,8 +186,8 @@ void Channels::handle_sealed(Received in, Bytes header, Bytes option, std::uint6
     engine_.tally().count(Counter::kChannels);
   }
   // A program takes a later one if another has used its file.
-  channel->incarnation =
-      std::max(channel->incarnation, load<Frame>(payload->data()).incarnation.get());
+  const auto frame = load<Frame>(payload->data());
+  channel->incarnation = std::max(channel->incarnation, FrameView(frame).incarnation());
   in.payload = *payload;
   in.caller = channel->caller.get();
   engine_.take_judged(in, now_ns);
@@ -204,16 +200,16 @@ void Channels::handle_unknown_channel(const Datagram::Head& head, std::uint64_t 
   const Id& from = head.envelope.source;
   engine_.tally().count(Counter::kDroppedNoChannel);
   if (!is_on()) {
-    if (!engine_.transport().refuse_earlier(from, head.frame) && head.frame.packet.get() != 0)
+    if (!engine_.transport().refuse_earlier(from, head.view()) && head.view().packet() != 0)
       engine_.probe(from, now_ns);  // in clear, which ends the other agent's channel
     return recheck_seal_mode(head.envelope, now_ns);
   }
   SealLink& link = links_.use(from, now_ns);
   const Channel* channel = link.sender(now_ns);
-  if (channel == nullptr || channel->incarnation != head.frame.incarnation.get() ||
+  if (channel == nullptr || channel->incarnation != head.view().incarnation() ||
       now_ns >= channel->made_ns + kNsPerSecond) {
     (void)await_channel(head, true, now_ns);
-  } else if (!engine_.transport().refuse_earlier(from, head.frame) &&
+  } else if (!engine_.transport().refuse_earlier(from, head.view()) &&
              link.handshakes.allow(now_ns)) {
     engine_.probe(from, now_ns);  // the first datagram of the new channel may have been lost
   }
@@ -222,13 +218,13 @@ void Channels::handle_unknown_channel(const Datagram::Head& head, std::uint64_t 
 bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   SealLink& link = links_.use(from, now_ns);
-  const bool has_hope = link.note_waiting_frame(head.frame.incarnation.get(),
+  const bool has_hope = link.note_waiting_frame(head.view().incarnation(),
                                                 engine_.router().plaintext_grace_ns(), now_ns);
   const bool is_offer = head.frame.kind() == FrameKind::kOffer;
   if (keeps) link.keep(head);
   if (const std::uint16_t tenant = head.envelope.tenant.get(); !session_.trust().find(tenant))
     session_.trust().want(tenant, now_ns);
-  send_hello(from, link, is_offer ? head.frame.transfer.get() : 0,
+  send_hello(from, link, is_offer ? head.view().transfer() : 0,
              has_hope ? kFastRetryNs : kSlowRetryNs, now_ns);
   return has_hope;
 }
@@ -237,7 +233,7 @@ bool Channels::await_channel(const Datagram::Head& head, bool keeps, std::uint64
 void Channels::handle_offer(const Datagram::Head& head, std::uint64_t now_ns) {
   SealLink* link = links_.find(head.envelope.source);
   const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
-  if (channel != nullptr && channel->incarnation == head.frame.incarnation.get())
+  if (channel != nullptr && channel->incarnation == head.view().incarnation())
     return pass_offer(head, *channel, now_ns);
   // If the clock is hours ahead, every voucher seems expired, and waiting would hide the cause.
   if (!is_required() && vouchers_.key(epoch_s(now_ns)) == nullptr)
@@ -248,18 +244,19 @@ void Channels::handle_offer(const Datagram::Head& head, std::uint64_t now_ns) {
 // An offer proves nothing, so it can cause only answers to the agent at the channel's other end.
 void Channels::pass_offer(Datagram::Head head, const Channel& channel, std::uint64_t now_ns) {
   constexpr std::uint32_t kJumbo = 0xffU << agent_feature::kJumboShift;
-  head.frame.packet.set(0);
-  head.frame.map.set(channel.features | (head.frame.map.get() & kJumbo));
+  OfferWriter offer(head.frame);
+  offer.set_packet(0);
+  offer.set_unaddressed_features(channel.features | (head.view().features().value_or(0) & kJumbo));
   engine_.take_judged({head.envelope, bytes_of_frame(head), channel.caller.get()}, now_ns);
 }
 
 bool Channels::pass_kept(SealLink& link, const Channel& channel, std::uint64_t now_ns) {
   bool is_answered = false;
   for (const Datagram::Head& head : std::exchange(link.kept, {})) {
-    if (channel.incarnation != head.frame.incarnation.get()) continue;
+    if (channel.incarnation != head.view().incarnation()) continue;
     if (head.frame.kind() != FrameKind::kOffer) {
-      is_answered |= engine_.transport().refuse_earlier(head.envelope.source, head.frame);
-    } else if (head.frame.heard.get() == 0) {
+      is_answered |= engine_.transport().refuse_earlier(head.envelope.source, head.view());
+    } else if (!head.view().knows_receiver()) {
       pass_offer(head, channel, now_ns);
       is_answered = true;
     }
@@ -270,11 +267,11 @@ bool Channels::pass_kept(SealLink& link, const Channel& channel, std::uint64_t n
 // Where sealing is only offered, each agent follows the other one's lead.
 bool Channels::handle_clear(Datagram::Head head, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
-  const std::optional<bool> seals = shows(head.frame, agent_feature::kSeals);
+  const std::optional<bool> seals = shows(head.view(), agent_feature::kSeals);
   SealLink* link = links_.find(from);
   const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
   if (channel != nullptr &&
-      (!seals.value_or(true) || head.frame.incarnation.get() > channel->incarnation)) {
+      (!seals.value_or(true) || head.view().incarnation() > channel->incarnation)) {
     link->open.clear();
     link->used_ns = now_ns;
     channel = nullptr;
@@ -284,11 +281,12 @@ bool Channels::handle_clear(Datagram::Head head, std::uint64_t now_ns) {
   // Release 0.4.0 accepts an offer in plaintext if its handshake is slow. The offer is repeated.
   if (head.frame.kind() == FrameKind::kAccept && seals.value_or(false)) return true;
   // A program of an earlier release has taken the place of one that sealed, and cannot read this.
-  if (link == nullptr || channel != nullptr || !refuses_for_key(head.frame) ||
-      head.frame.message_type.get() != 0 || (head.envelope.flags & message_flag::kEncrypted) != 0) {
+  if (link == nullptr || channel != nullptr || !head.view().refuses(RefuseReason::kNoKey) ||
+      RefusalView(head.view()).denial() != 0 ||
+      (head.envelope.flags & message_flag::kEncrypted) != 0) {
     return false;
   }
-  head.frame.extra.set(std::to_underlying(RefuseReason::kRestarted));
+  RefusalWriter(head.frame).set_reason(RefuseReason::kRestarted);
   engine_.take_judged({head.envelope, bytes_of_frame(head)}, now_ns);
   return true;
 }
@@ -298,18 +296,18 @@ void Channels::refuse_clear(const Datagram::Head& head, std::uint64_t now_ns) {
   const Id& from = head.envelope.source;
   const FrameKind kind = head.frame.kind();
   engine_.tally().count(Counter::kDroppedClear);
-  if (!shows(head.frame, agent_feature::kSeals).value_or(true))
+  if (!shows(head.view(), agent_feature::kSeals).value_or(true))
     recheck_seal_mode(head.envelope, now_ns);
   if (kind == FrameKind::kAccept || kind == FrameKind::kRefuse)
-    engine_.take_clear_answer(from, head.frame, now_ns);
+    engine_.take_clear_answer(from, head.view().transfer(), now_ns);
   SealLink* link = links_.find(from);
   const Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
-  if (channel != nullptr && channel->incarnation == head.frame.incarnation.get() &&
+  if (channel != nullptr && channel->incarnation == head.view().incarnation() &&
       kind != FrameKind::kOffer) {
     return;
   }
-  if (!await_channel(head, false, now_ns) && begins_message(head.frame))
-    engine_.transport().refuse_plaintext(from, head.frame);
+  if (!await_channel(head, false, now_ns) && begins_message(head.view()))
+    engine_.transport().refuse_plaintext(from, MessageView(head.view()));
 }
 
 void Channels::recheck_seal_mode(const Envelope& envelope, std::uint64_t now_ns) {

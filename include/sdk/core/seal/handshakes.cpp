@@ -22,7 +22,8 @@ std::string_view handshake_in(const Received& in) noexcept {
 }
 
 std::uint64_t offer_in(const Received& in) noexcept {
-  return load<Frame>(in.payload.data()).transfer.get();
+  const auto frame = load<Frame>(in.payload.data());
+  return HandshakeView(FrameView(frame)).offer();
 }
 
 }  // namespace
@@ -71,7 +72,7 @@ void Channels::send(const Id& to, ChannelOption option, std::uint64_t offer,
       engine_.transport().head_for(to, is_hello ? FrameKind::kProbe : FrameKind::kAck, now_ns);
   envelope.version_and_length = kVersionAndLength + 1;
   envelope.payload_length.set(static_cast<std::uint16_t>(sizeof frame + message.size()));
-  frame.transfer.set(offer);
+  HandshakeWriter(frame).set_offer(offer);
   std::string& datagram = handshakes_.emplace_back();
   agent::detail::append(datagram, envelope);
   agent::detail::append(datagram, option);

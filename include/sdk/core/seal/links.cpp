@@ -47,7 +47,8 @@ Channel& SealLink::add_open(Channel channel) {
 void SealLink::keep(const Datagram::Head& head) {
   constexpr std::size_t kMaxKept = 64;
   const auto known = std::ranges::find_if(kept, [&](const Datagram::Head& one) {
-    return one.frame.transfer == head.frame.transfer && one.frame.packet == head.frame.packet;
+    return one.view().transfer() == head.view().transfer() &&
+           one.view().packet() == head.view().packet();
   });
   if (known != kept.end()) {
     *known = head;

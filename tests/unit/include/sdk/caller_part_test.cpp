@@ -34,7 +34,8 @@ class CallerPart : public PartFixture, public ReplicaAuthorizer, public CallObse
   }
   void pass(std::uint64_t ms) { caller_.calls().advance(now_ns_ += ms * kNsPerMs); }
   void accept(Peer& replica, std::uint64_t offer) {
-    caller_.selector().handle_accept(replica, make_frame(FrameKind::kAccept, offer), now_ns_);
+    caller_.selector().handle_accept(
+        replica, view_of<AcceptView>(make_frame(FrameKind::kAccept, offer)), now_ns_);
   }
   static Frame busy(std::uint64_t transfer, std::uint16_t type = busy_type::kKeepsTurn) {
     Frame frame = make_frame(FrameKind::kRefuse, transfer);
@@ -47,16 +48,18 @@ class CallerPart : public PartFixture, public ReplicaAuthorizer, public CallObse
   void refuse_message(std::uint16_t type) {
     Frame frame = busy(1, type);
     frame.offset = sent_to(peer_).back().packet;
-    const Outgoing* message = PeerTransport::handle_refusal(peer_, frame, now_ns_);
-    ASSERT_TRUE(message != nullptr &&
-                caller_.recovery().handle_refusal(peer_, *message, frame, now_ns_));
+    const Outgoing* message =
+        PeerTransport::handle_refusal(peer_, view_of<RefusalView>(frame), now_ns_);
+    ASSERT_TRUE(message != nullptr && caller_.recovery().handle_refusal(
+                                          peer_, *message, view_of<RefusalView>(frame), now_ns_));
   }
   void reply(std::uint16_t error = 0) {
     Frame frame =
         make_frame(FrameKind::kPiece, sent_to(peer_).back().transfer.get(), frame_flag::kReply);
     if (error != 0) frame.flags |= frame_flag::kError;
     frame.message_type.set(error);
-    caller_.replies().handle_fragment(peer_, from_peer(frame), frame, now_ns_);
+    caller_.replies().handle_fragment(peer_, from_peer(frame), view_of<FragmentView>(frame),
+                                      now_ns_);
   }
   Event outcome() {
     std::optional<Event> event;
@@ -74,7 +77,7 @@ TEST_F(CallerPart, ReportsEachStepAndReturnsTheTicketOfABusyReplica) {
   Peer& occupied = add_peer(3);
   request({.to = kService});
   const std::uint64_t offer = next_offer();
-  caller_.selector().handle_refusal(occupied, busy(offer), now_ns_);
+  caller_.selector().handle_refusal(occupied, view_of<RefusalView>(busy(offer)), now_ns_);
   accept(peer_, offer);
   ASSERT_FALSE(transport_.refusals().empty());
   EXPECT_EQ(transport_.refusals().pop().to, occupied.id());
@@ -107,7 +110,8 @@ TEST_F(CallerPart, ThePolicyLimitsTheBackOff) {
   retry_.max_backoff_doublings = 2;
   request({.to = kService, .retry = &retry_});
   for (const std::uint64_t pause_ms : {10, 20, 40, 40, 40}) {
-    ASSERT_TRUE(caller_.selector().handle_refusal(peer_, busy(next_offer()), now_ns_));
+    ASSERT_TRUE(caller_.selector().handle_refusal(peer_, view_of<RefusalView>(busy(next_offer())),
+                                                  now_ns_));
     pass(pause_ms - 1);
     EXPECT_EQ(next_offer(), 0U);
     pass(1);

@@ -34,6 +34,11 @@ class PartFixture : public testing::Test {
     return frame;
   }
 
+  template <class View>
+  static View view_of(const Frame& frame) {
+    return View(FrameView(frame));
+  }
+
   Peer& add_peer(std::uint8_t number) {
     Peer& added = *transport_.peers().find_or_add(Id{{number}}, now_ns_);
     added.set_incarnation(number);

@@ -18,7 +18,8 @@ class ServerPart : public PartFixture, public ChildCalls {
 
   void receive(std::uint64_t transfer) {
     const Frame frame = make_frame(FrameKind::kPiece, transfer, frame_flag::kAnswerWanted);
-    server_.messages().handle_fragment(peer_, from_peer(frame), frame, now_ns_);
+    server_.messages().handle_fragment(peer_, from_peer(frame), view_of<FragmentView>(frame),
+                                       now_ns_);
   }
   // Returns the id of the next request for a handler, or 0.
   std::uint64_t fetch() {
@@ -55,13 +56,15 @@ TEST_F(ServerPart, RefusesAMessageThatResumesAfterTheReassemblyTimeout) {
   Frame frame = make_frame(FrameKind::kPiece, 1);
   frame.size.set(6);
   frame.packet.set(1);
-  server_.messages().handle_fragment(peer_, from_peer(frame, "abc"), frame, now_ns_);
+  server_.messages().handle_fragment(peer_, from_peer(frame, "abc"), view_of<FragmentView>(frame),
+                                     now_ns_);
   ASSERT_FALSE(sent_to(peer_).empty());
   now_ns_ += peer_.reassembly_timeout_ns();
   ASSERT_EQ(peer_.incoming().expire(peer_.reassembly_timeout_ns(), now_ns_).size(), 1U);
   frame.offset.set(3);
   frame.packet.set(2);
-  server_.messages().handle_fragment(peer_, from_peer(frame, "def"), frame, now_ns_);
+  server_.messages().handle_fragment(peer_, from_peer(frame, "def"), view_of<FragmentView>(frame),
+                                     now_ns_);
   EXPECT_EQ(refusal().reason, RefuseReason::kAbandoned);
   EXPECT_TRUE(sent_to(peer_).empty()) << "an acknowledgement would confirm the delivery";
   EXPECT_EQ(server_.handlers().waiting(), 0U);
@@ -74,7 +77,7 @@ TEST_F(ServerPart, InvitesARefusedOfferWhenTheSlotIsFree) {
   const Frame offer = make_frame(FrameKind::kOffer, kCallTransfer | 7, frame_flag::kAnswerWanted);
   Received in = from_peer(offer);
   in.envelope.flags = message_flag::kCapability;
-  server_.gatekeeper().handle_offer(peer_, in, offer, now_ns_);
+  server_.gatekeeper().handle_offer(peer_, in, view_of<OfferView>(offer), now_ns_);
   EXPECT_EQ(refusal().type, busy_type::kKeepsTurn);
   EXPECT_EQ(fetch(), 0U);
   Datagram out;
@@ -150,8 +153,8 @@ TEST_F(ServerPart, DeliversRecordsInTheOrderOfTheirTransfers) {
     Frame frame = make_frame(FrameKind::kPiece, transfer, frame_flag::kRecords);
     frame.message_type.set(static_cast<std::uint16_t>(transfer - 1));
     frame.size.set(1);
-    server_.records().handle_fragment(peer_, from_peer(frame, std::to_string(transfer)), frame,
-                                      now_ns_);
+    server_.records().handle_fragment(peer_, from_peer(frame, std::to_string(transfer)),
+                                      RecordsView(view_of<FragmentView>(frame)), now_ns_);
     server_.records().deliver_ready(peer_);
     while (const MessagePtr record = server_.handlers().fetch())
       order += content_of(*record);

@@ -22,7 +22,7 @@ class TransportPart : public PartFixture {
     ack.map.set(map);
     ack.credit.set(credit_kib);
     Sender::Arrived arrived;
-    PeerTransport::handle_acknowledgement(peer_, {}, ack, now_ns_, arrived);
+    PeerTransport::handle_acknowledgement(peer_, {}, FrameView(ack), now_ns_, arrived);
     return arrived.size();
   }
   // Receives a fragment of a message with six bytes.
@@ -31,12 +31,13 @@ class TransportPart : public PartFixture {
     frame.offset.set(offset);
     frame.size.set(6);
     return peer_.incoming().add(
-        from_peer(frame, bytes), frame, [=] { return has_room; }, false, now_ns_);
+        from_peer(frame, bytes), view_of<FragmentView>(frame), [=] { return has_room; }, false,
+        now_ns_);
   }
   void receive_packet(std::uint32_t packet, bool is_urgent) {
     Frame frame = make_frame(FrameKind::kPiece, 1);
     frame.packet.set(packet);
-    peer_.acks().add(frame, is_urgent, now_ns_);
+    peer_.acks().add(view_of<FragmentView>(frame), is_urgent, now_ns_);
   }
 };
 

@@ -35,21 +35,19 @@ CallProgress Call::progress() const noexcept {
   return progress;
 }
 
-void Call::complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) {
+void Call::complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) {
   Sending& sending = *as<Sending>();
   Peer& to = *sending.peer;
   if (!is_repeated) attempts.queued_ns = to.sender().progress_ns();
-  frame.extra.set(left_ms(now_ns));
-  if (!to.identity()) frame.flags &= static_cast<std::uint8_t>(~frame_flag::kPost);
+  frame.set_timeout_ms(left_ms(now_ns));
+  if (!to.identity()) frame.clear_post();
   const std::uint64_t transfer = sending.message->transfer;
   if (options.is_ordered && (options.batch_size > 1 || callee_of(to).queue.keeps_order())) {
-    frame.flags = frame_flag::kRecords;
-    const std::uint64_t distance = transfer - to.sender().oldest_transfer();
-    frame.message_type.set(record_type::of(distance, options.batch_size > 1));
+    frame.mark_records(transfer - to.sender().oldest_transfer(), options.batch_size > 1);
     cancel_gaps_before(to, transfer);
     callee_of(to).last_record = std::max(callee_of(to).last_record, transfer);
   } else if (options.is_ordered) {
-    frame.flags |= frame_flag::kSingleRecord;
+    frame.mark_single_record();
   }
   if (sending.transfer != 0) return;
   sending.transfer = transfer;

@@ -179,7 +179,7 @@ struct Call final : MessageSource, Timed, InBlock {
   // Adds the remaining time and the fields of ordered messages to a fragment, and removes the post
   // flag in plaintext. It also updates Attempts::queued_ns. At the first fragment, it stores the
   // transfer number and registers the call with the peer, so that replies find it.
-  void complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) override;
+  void complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) override;
   // Writes the trace context, followed by CallOptions::header_option.
   void write_options(std::span<std::byte> to) const override;
 };

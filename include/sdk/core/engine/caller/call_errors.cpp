@@ -92,9 +92,9 @@ Failure CallErrors::timeout_of(const Call& call) const {
   return failure;
 }
 
-Failure CallErrors::refusal_of(const Call& call, const Frame& refusal) const {
-  const auto reason = static_cast<RefuseReason>(refusal.extra.get());
-  const std::uint16_t why = refusal.message_type.get();
+Failure CallErrors::refusal_of(const Call& call, RefusalView refusal) const {
+  const RefuseReason reason = refusal.reason();
+  const std::uint16_t why = refusal.denial();
   const bool is_denied = reason == RefuseReason::kDenied ||
                          (reason == RefuseReason::kNoKey && why == denied_type::kClear);
   return is_denied ? denial_of(call, why) : failure_of(reason);

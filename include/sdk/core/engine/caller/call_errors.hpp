@@ -24,7 +24,7 @@ class CallErrors {
   // unable to encrypt.
   Failure timeout_of(const Call& call) const;
   // Returns the error that a refuse frame means for the call.
-  Failure refusal_of(const Call& call, const Frame& refusal) const;
+  Failure refusal_of(const Call& call, RefusalView refusal) const;
   // Appends the likely cause to an error text, if one is known.
   std::string with_cause(const Call& call, std::string text) const;
 

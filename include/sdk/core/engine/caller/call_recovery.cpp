@@ -11,23 +11,23 @@ namespace sluice::agentlib {
 
 // ---- Refusals.
 
-bool CallRecovery::handle_refusal(Peer& peer, const Outgoing& message, const Frame& frame,
+bool CallRecovery::handle_refusal(Peer& peer, const Outgoing& message, RefusalView refusal,
                                   std::uint64_t now_ns) {
-  const auto reason = static_cast<RefuseReason>(frame.extra.get());
+  const RefuseReason reason = refusal.reason();
   const bool is_chunk = message.is_own_part();
   Call* call = is_chunk ? callee_of(peer).calls.find(message.transfer) : call_of(message);
   if (call == nullptr) return false;
   if (!is_chunk) call->attempts.was_busy = reason == RefuseReason::kBusy;
   if (reason == RefuseReason::kBusy) {  // The transport itself holds back chunks.
-    handle_busy(*call, peer, frame, now_ns);
+    handle_busy(*call, peer, refusal, now_ns);
     return true;
   }
-  Failure failure = errors_.refusal_of(*call, frame);
+  Failure failure = errors_.refusal_of(*call, refusal);
   // These refusals say nothing about other copies: an earlier program may have handled one, and a
   // clock may be right again for the next.
   const bool is_uncertain =
       (reason == RefuseReason::kClock && message.was_resent()) ||
-      (reason == RefuseReason::kNoKey && message.was_resent_by(frame.offset.get()));
+      (reason == RefuseReason::kNoKey && message.was_resent_by(refusal.refused_packet()));
   if (is_chunk || is_uncertain) failure.delivered = was_delivered(*call);
   if (reason == RefuseReason::kAbandoned) failure.text = errors_.with_cause(*call, failure.text);
   if (is_chunk || reason == RefuseReason::kDenied) {
@@ -39,26 +39,26 @@ bool CallRecovery::handle_refusal(Peer& peer, const Outgoing& message, const Fra
 }
 
 // The transport sends the message again after a pause, unless the call has a better option.
-void CallRecovery::handle_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void CallRecovery::handle_busy(Call& call, Peer& peer, RefusalView refusal, std::uint64_t now_ns) {
   const RetryPolicy& retry = *call.options.retry;
-  const bool is_at_work = frame.size.get() == kAtWorkSize;
-  const bool is_leaving = frame.message_type.get() == busy_type::kLeaving;
+  const BusyAnswer busy = refusal.busy();
   if (ReceiverQueue& queue = callee_of(peer).queue; queue.keeps_order()) queue.room = 1;
-  if (is_at_work) {
+  if (busy.is_at_work) {
     // The peer had begun nothing of the message, and now refuses all earlier packets, too.
-    Sender::deny_through(*call.as<Sending>()->message, frame.offset.get());
+    Sender::deny_through(*call.as<Sending>()->message, refusal.refused_packet());
     call.attempts.started_ns = now_ns;
   }
   call.report_progress();
   // A closing agent accepts no later copy, and would have acknowledged an earlier one.
-  if (frame.announces_successor() && call.is_one_way_by_name())
+  if (busy.announces_successor() && call.is_one_way_by_name())
     return hold_for_successor(peer, call, now_ns);
-  if (is_leaving && retry.fails_at_shutdown) return calls_.fail_at_shutdown(call, now_ns);
+  if (busy.is_leaving && retry.fails_at_shutdown) return calls_.fail_at_shutdown(call, now_ns);
   if (!call.as<Sending>()->message->is_certainly_missing()) return;
   if (call.options.to.capability)
-    return calls_.retry_or_fail(call, errors_.refusal_of(call, frame), now_ns);
+    return calls_.retry_or_fail(call, errors_.refusal_of(call, refusal), now_ns);
   // Offers are safe to repeat, whereas a copy that meets silence could not be sent again.
-  if (is_leaving || (is_at_work && retry.awaits_invitation)) calls_.return_to_offers(call, now_ns);
+  if (busy.is_leaving || (busy.is_at_work && retry.awaits_invitation))
+    calls_.return_to_offers(call, now_ns);
 }
 
 void CallRecovery::hold_for_successor(Peer& peer, const Call& refused, std::uint64_t now_ns) {

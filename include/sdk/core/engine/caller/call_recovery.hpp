@@ -18,7 +18,7 @@ class CallRecovery {
   // Handles the peer's refusal of a message or chunk. Returns false if it belongs to no open call.
   // A busy answer goes to handle_busy(). A denial or a refused chunk fails the call, and other
   // reasons try another replica if that is safe.
-  bool handle_refusal(Peer& peer, const Outgoing& message, const Frame& frame,
+  bool handle_refusal(Peer& peer, const Outgoing& message, RefusalView refusal,
                       std::uint64_t now_ns);
 
   // These handle a router's notice about an undelivered datagram, whose envelope is `about`. It was
@@ -50,7 +50,7 @@ class CallRecovery {
   // resends it after a pause. The call may instead wait for a successor, or fail as its RetryPolicy
   // says. If the peer certainly lacks the message, it may try another replica or return to offers.
   // Occupied handlers restart the accept timeout.
-  void handle_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void handle_busy(Call& call, Peer& peer, RefusalView refusal, std::uint64_t now_ns);
   // Marks the peer as moving, and restarts a refused one-way call, so that it waits for the
   // announced successor. If the call is ordered, the ordered calls behind it restart too.
   void hold_for_successor(Peer& peer, const Call& refused, std::uint64_t now_ns);

@@ -47,8 +47,8 @@ class CallerSide {
             peer.sender().path().extra_messages()};
   }
   // Reads the state of the peer's queue from an acknowledgement frame.
-  static void note_queue(Peer& peer, const Frame& ack) {
-    callee_of(peer).queue = {ack.offset.get(), ack.size.get()};
+  static void note_queue(Peer& peer, AckView ack) {
+    callee_of(peer).queue = {ack.queue_space_plus_one(), ack.backlog()};
   }
   // The peer is passing its name to a successor, for which new calls must wait.
   static void note_successor(Peer& peer) { callee_of(peer).is_moving = true; }

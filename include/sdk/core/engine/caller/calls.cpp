@@ -280,7 +280,7 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   transport_.peers().schedule(peer);
 }
 
-void Calls::handle_arrived(Peer& peer, const Outgoing& message, const Frame& ack,
+void Calls::handle_arrived(Peer& peer, const Outgoing& message, FrameView ack,
                            std::uint64_t now_ns) {
   Call* call = call_of(message);
   if (call == nullptr) {
@@ -288,9 +288,7 @@ void Calls::handle_arrived(Peer& peer, const Outgoing& message, const Frame& ack
     return;
   }
   if (call->options.to.capability && !call->takes_turns()) {
-    const bool is_answer = ack.kind() == FrameKind::kAck || ack.kind() == FrameKind::kAccept;
-    note_answer(*call, peer, is_answer && (ack.flags & message.flags & frame_flag::kAgain) != 0,
-                now_ns);
+    note_answer(*call, peer, (message.flags & frame_flag::kAgain) != 0 && ack.allows_run(), now_ns);
   }
   mark_delivered(*call, peer, message.transfer, now_ns);
 }

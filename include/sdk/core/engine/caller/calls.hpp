@@ -75,7 +75,7 @@ class Calls {
   // Call this when the frame `ack` completes the acknowledgement of a message or chunk. A message
   // goes to mark_delivered(), and a one-way message may continue its run. A chunk makes room for
   // the stream's writer.
-  void handle_arrived(Peer& peer, const Outgoing& message, const Frame& ack, std::uint64_t now_ns);
+  void handle_arrived(Peer& peer, const Outgoing& message, FrameView ack, std::uint64_t now_ns);
 
   // Starts a new attempt, and drops the state of the current one.
   void restart(Call& call, std::uint64_t now_ns);

@@ -86,14 +86,14 @@ void OfferSender::describe(const Call& call, Datagram::Head& head, std::uint64_t
   head.envelope.set_class_and_lifetime(call.priority(), 0);
   head.envelope.flags = message_flag::kNotify;
   if (call.has(SLUICE_TRACE)) head.envelope.flags |= message_flag::kTrace;
-  Frame& f = head.frame;
-  f.flags = call.wants_reply() ? frame_flag::kAnswerWanted : 0;
-  if (call.upload) f.flags |= frame_flag::kMore;
-  f.message_type.set(call.options.type);
-  f.next.set(static_cast<std::uint32_t>((now_ns - call.attempts.first_ns) / kNsPerMs) + 1);
-  f.transfer.set(call.offer()->transfer);
-  f.size.set(call.options.payload.size());
-  f.extra.set(call.left_ms(now_ns));
+  MessageWriter frame(head.frame);
+  frame.set_flags((call.wants_reply() ? frame_flag::kAnswerWanted : 0) |
+                  (call.upload ? frame_flag::kMore : 0));
+  frame.set_message_type(call.options.type);
+  frame.set_age_ms(static_cast<std::uint32_t>((now_ns - call.attempts.first_ns) / kNsPerMs));
+  frame.set_transfer(call.offer()->transfer);
+  frame.set_message_bytes(call.options.payload.size());
+  frame.set_timeout_ms(call.left_ms(now_ns));
 }
 
 void OfferSender::write_targeted(const Call& call, const Id& replica, Datagram& out,
@@ -101,7 +101,7 @@ void OfferSender::write_targeted(const Call& call, const Id& replica, Datagram& 
   transport_.writer().write_head(out, replica, FrameKind::kOffer, nullptr, now_ns);
   describe(call, out.head, now_ns);
   out.head.envelope.routing_key.set(call.routing_key(replica));
-  out.head.frame.flags |= frame_flag::kTargeted;
+  OfferWriter(out.head.frame).mark_targeted();
 }
 
 bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
@@ -147,7 +147,7 @@ bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
   if (call.is<Connecting>())
     e.routing_key.set(offer->transfer << 32 | static_cast<std::uint32_t>(e.routing_key.get()));
   if (selection != nullptr && !offer->is_direct)
-    out.head.frame.offset.set(selection->count_earlier_offers());
+    OfferWriter(out.head.frame).set_earlier_offers(selection->count_earlier_offers());
   // A message to all members cannot be cut, so on a narrow path it goes without its context.
   if (offer->is_direct && call.options.trace &&
       payload.size() < transport_.size_limit().fragment_bytes())

@@ -21,14 +21,14 @@ bool handle_targeted_answer(Call& call, const Peer& replica) noexcept {
 
 }  // namespace
 
-void ReplicaSelector::handle_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void ReplicaSelector::handle_accept(Peer& peer, AcceptView accept, std::uint64_t now_ns) {
   Callee& callee = callee_of(peer);
-  const bool is_invitation = frame.size.get() == kInvitationSize;
-  callee.accepts_tools = frame.message_type.get() == tool_call::kRoutedType;
-  if (!is_invitation) callee.replica_tag = frame.offset.get();
-  Call* call = offers_.open().find(frame.transfer.get(), peer.id());
+  const bool is_invitation = accept.is_invitation();
+  callee.accepts_tools = accept.confirmed_type() == tool_call::kRoutedType;
+  if (!is_invitation) callee.replica_tag = accept.replica_tag();
+  Call* call = offers_.open().find(accept.transfer(), peer.id());
   offers_.measure_distance(peer, call == nullptr && !is_invitation, now_ns);
-  if (call == nullptr && !is_invitation) calls_.bind_late(peer, frame.transfer.get(), now_ns);
+  if (call == nullptr && !is_invitation) calls_.bind_late(peer, accept.transfer(), now_ns);
   if (call != nullptr && call->first_contact() != 0) return end_first_contact(peer, now_ns);
   if (call != nullptr && !authorize(*call, peer)) return;
   if (call != nullptr && call->is<FanOut>() && !call->offer()->is_direct)
@@ -37,8 +37,8 @@ void ReplicaSelector::handle_accept(Peer& peer, const Frame& frame, std::uint64_
                          (!is_invitation || call->is<Connecting>() ||
                           call->as<ReplicaSelection>()->accepts_invitation_of(peer.id()));
   if (!is_wanted) {
-    if (is_invitation && !is_following_invitation(peer, frame.transfer.get()))
-      offers_.return_ticket(peer, frame.transfer.get());
+    if (is_invitation && !is_following_invitation(peer, accept.transfer()))
+      offers_.return_ticket(peer, accept.transfer());
     return;
   }
   if (auto* selection = call->as<ReplicaSelection>();
@@ -70,35 +70,35 @@ bool ReplicaSelector::is_following_invitation(const Peer& peer, std::uint64_t of
   return call != nullptr && call->peer() == &peer;
 }
 
-bool ReplicaSelector::handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+bool ReplicaSelector::handle_refusal(Peer& peer, RefusalView refusal, std::uint64_t now_ns) {
   // A whole request that is rejected late has not used up one of its two attempts.
-  if (Call* late = offers_.open().find_superseded(frame.transfer.get()))
+  if (Call* late = offers_.open().find_superseded(refusal.transfer()))
     late->attempts.may_have_run = false;
-  Call* call = offers_.open().find(frame.transfer.get(), peer.id());
+  Call* call = offers_.open().find(refusal.transfer(), peer.id());
   if (call == nullptr) return false;
   if (!authorize(*call, peer)) return true;
-  const bool is_busy = frame.extra.get() == std::to_underlying(RefuseReason::kBusy);
+  const bool is_busy = refusal.reason() == RefuseReason::kBusy;
   if (handle_targeted_answer(*call, peer)) {  // The offers through the router continue as before.
-    if (is_busy && frame.message_type.get() == busy_type::kKeepsTurn)
-      call->as<ReplicaSelection>()->note_occupied(peer.id(), frame.next.get());
+    if (is_busy && refusal.busy().has_ticket)
+      call->as<ReplicaSelection>()->note_occupied(peer.id(), refusal.busy().queue_length);
     return true;
   }
   auto* fan_out = call->as<FanOut>();
   if (fan_out == nullptr) {
     if (!is_busy) report_answer(*call, peer);
     if (!is_busy && pass_over(*call, peer, now_ns)) return true;
-    is_busy ? handle_busy(*call, peer, frame, now_ns)
-            : calls_.fail(*call, errors_.refusal_of(*call, frame), now_ns);
+    is_busy ? handle_busy(*call, peer, refusal.busy(), now_ns)
+            : calls_.fail(*call, errors_.refusal_of(*call, refusal), now_ns);
     return true;
   }
-  if (is_busy && frame.message_type.get() == busy_type::kLeaving) return true;
+  if (is_busy && refusal.busy().is_leaving) return true;
   if (is_busy && !fan_out->is_direct) {
     calls_.add_child(*call, peer, now_ns);  // The child call waits for room.
     return true;
   }
   FanOut::Reply& reply = fan_out->reply_of(peer.id());
   if (reply.has_ended || reply.next_part != 0 || reply.child != 0) return true;
-  Failure failure = errors_.refusal_of(*call, frame);
+  Failure failure = errors_.refusal_of(*call, refusal);
   reply.reason = failure.reason;
   reply.problem = std::move(failure.text);
   return true;
@@ -107,28 +107,23 @@ bool ReplicaSelector::handle_refusal(Peer& peer, const Frame& frame, std::uint64
 bool ReplicaSelector::pass_over(Call& call, Peer& replica, std::uint64_t now_ns) {
   if (!call.is<ReplicaSelection>() || call.admits(replica.id())) return false;
   offers_.return_ticket(replica, call.offer()->transfer);
-  Frame busy{};
-  busy.size.set(kAtWorkSize);
-  handle_busy(call, replica, busy, now_ns);
+  handle_busy(call, replica, {.is_at_work = true}, now_ns);
   return true;
 }
 
-void ReplicaSelector::handle_busy(Call& call, Peer& peer, const Frame& frame,
-                                  std::uint64_t now_ns) {
+void ReplicaSelector::handle_busy(Call& call, Peer& peer, BusyAnswer busy, std::uint64_t now_ns) {
   if (call.is_lookahead) {
     offers_.return_ticket(peer, call.offer()->transfer);
     return calls_.end_lookahead(call, nullptr, now_ns);
   }
   Callee& callee = callee_of(peer);
-  if (call.is_one_way_by_name() && frame.announces_successor()) {
+  if (call.is_one_way_by_name() && busy.announces_successor()) {
     callee.is_moving = true;
-  } else if ((call.options.handler || call.options.retry->fails_at_shutdown) &&
-             frame.message_type.get() == busy_type::kLeaving) {
+  } else if ((call.options.handler || call.options.retry->fails_at_shutdown) && busy.is_leaving) {
     return calls_.fail_at_shutdown(call, now_ns);
   }
   // An agent that is leaving may be gone when a message arrives, so first contact stays open.
-  if (frame.message_type.get() == busy_type::kLeaving && !callee.is_moving)
-    callee.has_first_calls = false;
+  if (busy.is_leaving && !callee.is_moving) callee.has_first_calls = false;
   call.attempts.was_busy = true;
   call.offer()->unanswered = 0;
   call.offer()->may_have_arrived = false;
@@ -136,7 +131,7 @@ void ReplicaSelector::handle_busy(Call& call, Peer& peer, const Frame& frame,
   call.offer()->due_ns =
       now_ns + limits::busy_wait_ns(std::min(
                    call.attempts.rejections++ - call.attempts.quick_rejections, max_doublings));
-  if (frame.size.get() == kAtWorkSize) {
+  if (busy.is_at_work) {
     // The call waits for its turn, as it would in the member's queue, or for a successor.
     call.attempts.started_ns = now_ns;
     call.attempts.missing_ns = 0;
@@ -144,9 +139,8 @@ void ReplicaSelector::handle_busy(Call& call, Peer& peer, const Frame& frame,
         call.attempts.rejections;  // only failures may use up the members
   }
   auto* selection = call.as<ReplicaSelection>();
-  if (selection == nullptr || frame.message_type.get() != busy_type::kKeepsTurn)
-    return calls_.update(call, now_ns);
-  const bool has_seen_enough = selection->note_occupied(peer.id(), frame.next.get());
+  if (selection == nullptr || !busy.has_ticket) return calls_.update(call, now_ns);
+  const bool has_seen_enough = selection->note_occupied(peer.id(), busy.queue_length);
   if (call.takes_turns()) return wait_for_slot(call, peer, now_ns);
   if (has_seen_enough) {
     Peer* member = transport_.peers().find(selection->least_busy());
@@ -196,9 +190,9 @@ bool ReplicaSelector::authorize(Call& call, const Peer& member) {
 }
 
 // Routers tell of a new setting one agent after the other, so the other one gets a moment.
-void ReplicaSelector::handle_clear_answer(const Id& from, const Frame& frame,
+void ReplicaSelector::handle_clear_answer(const Id& from, std::uint64_t offer,
                                           std::uint64_t now_ns) {
-  Call* call = offers_.open().find(frame.transfer.get(), from);
+  Call* call = offers_.open().find(offer, from);
   if (call == nullptr) return;
   tally_.count(Counter::kRefusedMember);
   ++call->attempts.rejections;

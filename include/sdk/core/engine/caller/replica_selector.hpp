@@ -24,11 +24,11 @@ class ReplicaSelector {
   // Handles an accept frame, which either answers an offer or invites a call that has waited. An
   // authorised replica becomes the call's receiver, or gets a child of a call to all replicas. An
   // unwanted invitation is declined. It also notes the replica's tag, tool support and distance.
-  void handle_accept(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void handle_accept(Peer& peer, AcceptView accept, std::uint64_t now_ns);
   // Handles the refusal of an offer. Returns false if this agent has no such offer. A busy answer
   // goes to handle_busy(), and any other one fails the call. A call to all replicas only notes this
   // replica's error, or gives a busy replica a child call that waits.
-  bool handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  bool handle_refusal(Peer& peer, RefusalView refusal, std::uint64_t now_ns);
   // Call this after each frame. Sends the calls that only waited for a connection to the peer.
   void send_if_established(Peer& peer, std::uint64_t now_ns) {
     const Callee& callee = callee_of(peer);
@@ -38,7 +38,7 @@ class ReplicaSelector {
   // Handles an answer that came in plaintext although encryption is required. It counts as a
   // rejection, and the call fails as denied at its timeout or, if it is by name, after a grace
   // period.
-  void handle_clear_answer(const Id& from, const Frame& frame, std::uint64_t now_ns);
+  void handle_clear_answer(const Id& from, std::uint64_t offer, std::uint64_t now_ns);
   // Notes a handshake that answers this offer. `problem` says why it failed, or is null. Returns
   // whether its sender is a known peer or has received the offer. The problem is kept for the
   // call's error, and the peer is known to use this library.
@@ -51,7 +51,7 @@ class ReplicaSelector {
   // restart the accept timeout, and a request then waits for an invitation. A one-way message asks
   // other replicas at once, and then goes to the least busy one. If the agent is shutting down, the
   // call may wait for its successor, or fail.
-  void handle_busy(Call& call, Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  void handle_busy(Call& call, Peer& peer, BusyAnswer busy, std::uint64_t now_ns);
   // Lets a request wait for a free slot. It skips the back-off while its offers keep finding new
   // replicas, and also goes to a replica that is known to be free.
   void wait_for_slot(Call& call, const Peer& occupied, std::uint64_t now_ns);

@@ -30,11 +30,11 @@ Call* ReplyReceiver::find_call(Peer& peer, std::uint64_t transfer, std::uint64_t
   return call->wants_reply() || call->upload ? call : nullptr;
 }
 
-void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, const Frame& frame,
+void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, FragmentView frame,
                                     std::uint64_t now_ns) {
-  Call* call = find_call(peer, frame.transfer.get(), now_ns);
+  Call* call = find_call(peer, frame.transfer(), now_ns);
   if (call == nullptr) {
-    offers_.measure_distance(peer, (frame.transfer.get() & kCallTransfer) != 0, now_ns);
+    offers_.measure_distance(peer, frame.is_direct(), now_ns);
     return peer.acks().add(frame, true, now_ns);
   }
   if (const auto* sending = call->as<Sending>()) {  // the reply acknowledges the request, too
@@ -45,7 +45,7 @@ void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, const Frame&
   FanOut::Reply* of_member =
       awaiting != nullptr ? nullptr : &call->as<FanOut>()->reply_of(peer.id());
   PartsIn* reply = awaiting != nullptr ? &awaiting->reply : of_member;
-  const std::uint32_t part = (frame.flags & frame_flag::kPart) != 0 ? frame.extra.get() : 0;
+  const std::uint32_t part = frame.is_chunk() ? frame.chunk_number() : 0;
   if (reply->has(part)) return peer.acks().add(frame, true, now_ns);
   if (awaiting != nullptr) {
     awaiting->heard_ns = now_ns;
@@ -58,26 +58,27 @@ void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, const Frame&
   const bool has_room =
       part - reply->next_part < limit &&
       reply->takes_more(unread_parts, limit, callee_of(peer).read_ahead, now_ns) &&
-      memory_.fits(frame.size.get(), is_next ? MemoryShare::kAwaited : MemoryShare::kReading);
-  if (!has_room && !peer.incoming().has_begun(true, frame.transfer.get(), part)) {
+      memory_.fits(frame.message_bytes(), is_next ? MemoryShare::kAwaited : MemoryShare::kReading);
+  if (!has_room && !peer.incoming().has_begun(true, frame.transfer(), part)) {
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);
   }
-  const auto fits_memory = [&] { return memory_.fits(frame.size.get(), MemoryShare::kAwaited); };
+  const auto fits_memory = [&] {
+    return memory_.fits(frame.message_bytes(), MemoryShare::kAwaited);
+  };
   Assembled got = peer.incoming().add(in, frame, fits_memory, false, now_ns);
   if (got.refused != RefuseReason::kNone)
     return transport_.refusals().refuse(peer.id(), frame, got.refused);
-  peer.acks().add(frame, is_fragmented(in, frame) || (frame.flags & frame_flag::kPart) != 0,
-                  now_ns);
+  peer.acks().add(frame, is_fragmented(in, frame) || frame.is_chunk(), now_ns);
   if (!got.message) return;
   if (call->options.to.capability) note_answer(*call, peer, frame, now_ns);
   handle_reply(*call, *reply, frame, std::move(got.message), now_ns);
 }
 
-void ReplyReceiver::note_answer(Call& call, const Peer& replica, const Frame& frame,
+void ReplyReceiver::note_answer(Call& call, const Peer& replica, FragmentView frame,
                                 std::uint64_t now_ns) {
-  calls_.note_answer(call, replica, (frame.flags & frame_flag::kAgain) != 0, now_ns);
+  calls_.note_answer(call, replica, frame.continues_run(), now_ns);
   // A replica that fails at once is always free, and must not attract the waiting calls.
-  if ((frame.flags & (frame_flag::kLastPart | frame_flag::kError)) != frame_flag::kLastPart) return;
+  if (!frame.is_last_chunk() || frame.is_error()) return;
   if (Call* next = offers_.waiting().note_free(call, replica.id(), now_ns))
     offers_.enqueue_targeted(*next, replica.id(), now_ns);
 }
@@ -97,17 +98,17 @@ void ReplyReceiver::handle_list(Peer& peer, Bytes list, std::uint64_t now_ns) {
   }
 }
 
-void ReplyReceiver::handle_reply(Call& call, PartsIn& reply, const Frame& frame, MessagePtr message,
+void ReplyReceiver::handle_reply(Call& call, PartsIn& reply, FragmentView frame, MessagePtr message,
                                  std::uint64_t now_ns) {
-  const bool is_part = (frame.flags & frame_flag::kPart) != 0;
-  const bool is_last = !is_part || (frame.flags & frame_flag::kLastPart) != 0;
-  if ((frame.flags & frame_flag::kError) != 0) {
+  const bool is_part = frame.is_chunk();
+  const bool is_last = !is_part || frame.is_last_chunk();
+  if (frame.is_error()) {
     // An error waits for the parts before it, if the program reads them.
     if (!is_part || !call.has(SLUICE_PART) || message->type == error_type::kClosed)
       return handle_error(call, reply, *message, now_ns);
     message->flags |= SLUICE_REFUSE;
   }
-  message->part = frame.extra.get();
+  message->part = frame.chunk_number();
   if (is_part) message->flags |= SLUICE_PART;
   if (is_last) message->flags |= SLUICE_LAST;
   if (!is_part) return deliver_last(call, reply, std::move(message));

@@ -18,7 +18,7 @@ class ReplyReceiver {
   // Acknowledges and reassembles a valid fragment of a reply, or refuses it if there is no room.
   // The fragment also confirms its request. A complete reply or chunk updates the call's run, and
   // goes to handle_reply(). Duplicates and fragments without a call are acknowledged and dropped.
-  void handle_fragment(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_fragment(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns);
   // Handles the list of requests on which the peer is working. This keeps their calls alive, and
   // cancels the requests that have no call any more. A call to all replicas learns that it must
   // expect this peer's reply.
@@ -26,13 +26,13 @@ class ReplyReceiver {
 
  private:
   // Lets the next call, or one that waits, use the slot that this reply has freed.
-  void note_answer(Call& call, const Peer& replica, const Frame& frame, std::uint64_t now_ns);
+  void note_answer(Call& call, const Peer& replica, FragmentView frame, std::uint64_t now_ns);
   // Returns the call that awaits this reply, or null. If an offer contained the whole request, the
   // reply may be its first answer, and this function then binds the call to the peer.
   Call* find_call(Peer& peer, std::uint64_t transfer, std::uint64_t now_ns);
   // Passes a complete message to handle_error(), deliver_last() or deliver_chunks(). If the program
   // reads the reply as a stream, an error waits behind the chunks before it.
-  void handle_reply(Call& call, PartsIn& reply, const Frame& frame, MessagePtr message,
+  void handle_reply(Call& call, PartsIn& reply, FragmentView frame, MessagePtr message,
                     std::uint64_t now_ns);
   // Releases an error reply's memory, and fails the call with its text and code. A returned request
   // or a vanished handler may lead to a retry. In a call to all, only this replica's reply fails.

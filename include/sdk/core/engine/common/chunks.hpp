@@ -13,6 +13,7 @@
 #include "sdk/core/engine/common/limits.hpp"
 #include "sdk/core/engine/common/memory_budget.hpp"
 #include "sdk/core/engine/common/message.hpp"
+#include "sluice/wire/frame_views.hpp"
 
 namespace sluice::agentlib {
 
@@ -63,11 +64,12 @@ struct PartsIn {
 
   // Returns how many chunks like the one in this frame may wait, either for the program or for a
   // missing chunk. On a long path they arrive in larger bursts, and their size is the limit.
-  static std::uint32_t max_ahead(const Frame& frame) noexcept {
+  static std::uint32_t max_ahead(FragmentView frame) noexcept {
     constexpr std::uint64_t kChunkCost = limits::kMaxChunkBytesInFlight / limits::kMaxScaledChunks;
-    if ((frame.flags & frame_flag::kScaled) == 0) return limits::kMaxChunksInFlight;
-    return limits::kMaxChunksInFlight + static_cast<std::uint32_t>(limits::kMaxChunkBytesInFlight /
-                                                                   (frame.size.get() + kChunkCost));
+    if (!frame.is_scaled()) return limits::kMaxChunksInFlight;
+    return limits::kMaxChunksInFlight +
+           static_cast<std::uint32_t>(limits::kMaxChunkBytesInFlight /
+                                      (frame.message_bytes() + kChunkCost));
   }
   // Whether there is room for a further part beside `unread` ones. After the limit was reached,
   // there is none until half of the parts are read: the other agent discovers free room only by

@@ -8,7 +8,7 @@
 
 #include "sdk/core/engine/common/message.hpp"
 #include "sluice/wire/envelope.hpp"
-#include "sluice/wire/frame.hpp"
+#include "sluice/wire/frame_writers.hpp"
 
 namespace sluice::agentlib {
 
@@ -19,6 +19,9 @@ struct Datagram {
   struct Head {
     Envelope envelope;
     Frame frame;
+
+    FrameView view() const& noexcept { return FrameView(frame); }
+    FrameView view() const&& = delete;
   } head;
   std::size_t head_bytes = sizeof(Head);
   Bytes body;

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "sluice/agent.h"
-#include "sluice/wire/frame.hpp"
+#include "sluice/wire/frame_views.hpp"
 
 namespace sluice::agentlib::tool_call {
 
@@ -18,10 +18,8 @@ namespace sluice::agentlib::tool_call {
 inline constexpr std::uint16_t kRoutedType = 0xffff;
 
 // Returns whether the frame offers or carries such a call, which must be an unstreamed request.
-inline bool is_routed(const Frame& frame) noexcept {
-  constexpr unsigned kKind = frame_flag::kAnswerWanted | frame_flag::kMore;
-  return frame.message_type.get() == kRoutedType &&
-         (frame.flags & kKind) == frame_flag::kAnswerWanted;
+inline bool is_routed(MessageView frame) noexcept {
+  return frame.message_type() == kRoutedType && frame.wants_reply() && !frame.starts_stream();
 }
 
 // Returns the capability of a function's MCP server, such as mcp/shop for shop/price.

@@ -15,32 +15,32 @@ Admission::SenderKind kind_of(const Peer& peer) noexcept {
 }
 
 // Whether its sender waits for the handler. A message in parts is confirmed when it has been read.
-bool is_request(const Frame& frame) noexcept {
-  return (frame.flags & (frame_flag::kAnswerWanted | frame_flag::kMore)) != 0;
+bool is_request(MessageView frame) noexcept {
+  return frame.wants_reply() || frame.starts_stream();
 }
 
 // Returns a denied_type, or 0 if the agent may accept this offer or fragment.
-std::uint16_t denial_by(const Access& access, const Received& in, const Frame& frame) {
+std::uint16_t denial_by(const Access& access, const Received& in, MessageView frame) {
   if (!tool_call::is_routed(frame)) return access.denial(in.caller, addressed(in.envelope));
   const std::uint64_t server = access.tool_server_of(addressed(in.envelope));
   return server != 0 ? access.denial(in.caller, server) : denied_type::kCallers;
 }
 
-void complete_accept(const AdmissionHistory& history, Frame& frame) noexcept {
-  if (history.routes_tools) frame.message_type.set(tool_call::kRoutedType);
-  if (history.may_run) frame.flags = frame_flag::kAgain;
+void complete_accept(const AdmissionHistory& history, AcceptWriter accept) noexcept {
+  if (history.routes_tools) accept.confirm_type(tool_call::kRoutedType);
+  if (history.may_run) accept.allow_run();
 }
 
 }  // namespace
 
 // ---- Offers.
 
-void Gatekeeper::handle_offer(Peer& peer, const Received& in, const Frame& frame,
+void Gatekeeper::handle_offer(Peer& peer, const Received& in, OfferView frame,
                               std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
-  const std::uint32_t size = frame.size.get();
-  const bool is_to_capability = (in.envelope.flags & message_flag::kCapability) != 0 ||
-                                (frame.flags & frame_flag::kTargeted) != 0;
+  const std::uint32_t size = frame.message_bytes();
+  const bool is_to_capability =
+      (in.envelope.flags & message_flag::kCapability) != 0 || frame.is_targeted();
   if (ignores_broadcast(in.envelope, frame, now_ns)) return;
   if (is_to_capability && refuse_if_withdrawn(peer, in, frame, now_ns)) return;
   history.routes_tools |= tool_call::is_routed(frame);
@@ -62,21 +62,21 @@ void Gatekeeper::handle_offer(Peer& peer, const Received& in, const Frame& frame
     history.accepted_offers.add(verdict == Admission::Verdict::kMayWait, now_ns);
   }
   constexpr std::size_t kMax = 256;
-  if (peer.acks().accept_count() < kMax) peer.acks().add_accept(frame.transfer.get());
+  if (peer.acks().accept_count() < kMax) peer.acks().add_accept(frame.transfer());
   peer.acks().send_now();
 }
 
-Admission::Verdict Gatekeeper::judge_offer(Peer& peer, const Received& in, const Frame& frame,
+Admission::Verdict Gatekeeper::judge_offer(Peer& peer, const Received& in, MessageView frame,
                                            std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
-  const std::uint64_t transfer = frame.transfer.get();
-  const bool has_age = frame.next.get() != 0;
+  const std::uint64_t transfer = frame.transfer();
+  const bool has_age = frame.has_age();
   // A sender that follows no invitation would hold up the line again and again.
   constexpr std::uint64_t kDeafNs = 3 * kNsPerSecond;
   const bool is_deaf = history.invited_ns != 0 && now_ns >= history.invited_ns + kDeafNs &&
                        kind_of(peer) == Admission::SenderKind::kTakesTurns;
   const std::uint64_t age_ns = is_deaf   ? 0
-                               : has_age ? (frame.next.get() - 1) * kNsPerMs
+                               : has_age ? frame.age_ms() * kNsPerMs
                                          : history.refused_offers.age_ns(transfer, now_ns);
   const OfferTicket ticket{
       .from = peer.id(),
@@ -97,7 +97,7 @@ Admission::Verdict Gatekeeper::judge_offer(Peer& peer, const Received& in, const
   return verdict;
 }
 
-void Gatekeeper::refuse_occupied(const Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void Gatekeeper::refuse_occupied(const Peer& peer, MessageView frame, std::uint64_t now_ns) {
   transport_.refusals().refuse(
       peer.id(), frame, RefuseReason::kBusy,
       admission_.is_program_slow(now_ns) ? Counter::kRefusedStalled : Counter::kRefusedPlaces,
@@ -128,11 +128,11 @@ void Gatekeeper::set_withdrawn(std::uint64_t capability, bool is_withdrawn, std:
   }
 }
 
-bool Gatekeeper::refuse_if_withdrawn(const Peer& peer, const Received& in, const Frame& frame,
+bool Gatekeeper::refuse_if_withdrawn(const Peer& peer, const Received& in, MessageView frame,
                                      std::uint64_t now_ns) {
   if (now_ns >= withdrawn_until_ns_ || !withdrawn_.contains(addressed(in.envelope) >> 8) ||
       !is_for_any_member(peer, in.envelope) ||
-      peer.incoming().has_begun(false, frame.transfer.get(), 0))
+      peer.incoming().has_begun(false, frame.transfer(), 0))
     return false;
   transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedOther,
                                busy_type::kLeaving);
@@ -141,23 +141,23 @@ bool Gatekeeper::refuse_if_withdrawn(const Peer& peer, const Received& in, const
 
 // ---- Messages.
 
-bool Gatekeeper::admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
+bool Gatekeeper::admits(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
   if (ignores_broadcast(in.envelope, frame, now_ns)) return false;
   if (!withdrawn_.empty() && refuse_if_withdrawn(peer, in, frame, now_ns)) return false;
   if (const std::uint16_t why = denial_by(access_, in, frame))
     return transport_.refusals().deny(peer.id(), frame, why), false;
   // Its sender may have asked another member since, so a late copy of a refused packet is refused.
-  const bool may_be_refused = now_ns < history.refused_until_ns && frame.packet.get() != 0 &&
-                              packets_between(frame.packet.get(), history.refused_packet) >= 0;
+  const bool may_be_refused = now_ns < history.refused_until_ns && frame.packet() != 0 &&
+                              packets_between(frame.packet(), history.refused_packet) >= 0;
   update_sender_policy(history.policy, in);
   const bool is_closed = is_closed_to(peer, frame);
   if (!may_be_refused && !is_closed && !history.policy.needs_free_slot &&
       !is_for_any_member(peer, in.envelope))
     return true;
-  const bool has_begun = peer.incoming().has_begun(false, frame.transfer.get(), 0);
+  const bool has_begun = peer.incoming().has_begun(false, frame.transfer(), 0);
   if (has_begun && history.policy.needs_free_slot)
-    admission_.prolong(peer.id(), frame.transfer.get(), now_ns);
+    admission_.prolong(peer.id(), frame.transfer(), now_ns);
   if (has_begun && !drain_.is_drained) return true;
   if (is_closed) {
     transport_.refusals().refuse(peer.id(), frame,
@@ -169,13 +169,12 @@ bool Gatekeeper::admits(Peer& peer, const Received& in, const Frame& frame, std:
     transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedOther);
     return false;
   }
-  if ((frame.transfer.get() & kCallTransfer) != 0)
-    return Admission::takes(judge_offer(peer, in, frame, now_ns));
+  if (frame.is_direct()) return Admission::takes(judge_offer(peer, in, frame, now_ns));
   return admits_offered(peer, addressed(in.envelope), frame, now_ns);
 }
 
 // Only an invitation reserves a place, so a request whose offer was accepted is judged again.
-bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& frame,
+bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, FragmentView frame,
                                 std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
   const bool may_wait = history.accepted_offers.keep(now_ns);
@@ -183,7 +182,7 @@ bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& 
   const std::uint64_t invited_ns = std::exchange(history.invited_ns, 0);
   if (invited_ns != 0 && now_ns < invited_ns + kNsPerSecond)
     history.answer_ns = now_ns - invited_ns;
-  if (admission_.redeem(peer.id(), sent_to, frame.transfer.get(), now_ns)) return true;
+  if (admission_.redeem(peer.id(), sent_to, frame.transfer(), now_ns)) return true;
   const Wait wait = history.policy.needs_free_slot && !admission_.can_start_now(sent_to)
                         ? Wait::kLong
                         : admission_.wait(sent_to, now_ns);
@@ -196,10 +195,10 @@ bool Gatekeeper::admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& 
   return false;
 }
 
-void Gatekeeper::note_refused(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
+void Gatekeeper::note_refused(Peer& peer, FragmentView frame, std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
   constexpr std::uint64_t kTravelNs = 15 * kNsPerSecond;
-  const std::uint32_t packet = frame.packet.get();
+  const std::uint32_t packet = frame.packet();
   if (packet == 0) return;
   if (now_ns >= history.refused_until_ns || packets_between(history.refused_packet, packet) > 0) {
     history.refused_packet = packet;
@@ -219,16 +218,16 @@ bool Gatekeeper::is_for_any_member(const Peer& peer, const Envelope& envelope) c
 
 // A draining agent still accepts the transfers for which an accepted record waits. Otherwise, that
 // record would pass them.
-bool Gatekeeper::is_closed_to(const Peer& peer, const Frame& frame) const {
+bool Gatekeeper::is_closed_to(const Peer& peer, MessageView frame) const {
   if (!drain_.is_draining()) return drain_.has_successor && is_request(frame);
   return drain_.is_drained || is_request(frame) ||
-         frame.transfer.get() >= requester_of(peer).early.last;
+         frame.transfer() >= requester_of(peer).early.last;
 }
 
-bool Gatekeeper::ignores_broadcast(const Envelope& envelope, const Frame& frame,
+bool Gatekeeper::ignores_broadcast(const Envelope& envelope, MessageView frame,
                                    std::uint64_t now_ns) const noexcept {
   if ((envelope.flags & message_flag::kAllMembers) == 0) return false;
-  const std::uint64_t began_ns = now_ns - std::min(now_ns, frame.next.get() * kNsPerMs);
+  const std::uint64_t began_ns = now_ns - std::min(now_ns, frame.max_age_ms() * kNsPerMs);
   return began_ns < inputs_.options.broadcasts_from_ns ||
          began_ns > inputs_.options.broadcasts_until_ns;
 }
@@ -244,47 +243,50 @@ bool Gatekeeper::write_invitation(Datagram& out, std::uint64_t now_ns) {
   history.accepted_offers.add(false, now_ns);
   transport_.writer().write_head(out, peer->id(), FrameKind::kAccept, peer, now_ns);
   out.head.envelope.set_class_and_lifetime(ticket->turn.priority, 0);
-  out.head.frame.transfer.set(ticket->transfer);
-  out.head.frame.size.set(kInvitationSize);
-  complete_accept(history, out.head.frame);
+  AcceptWriter accept(out.head.frame);
+  accept.set_transfer(ticket->transfer);
+  accept.mark_invitation();
+  complete_accept(history, accept);
   return true;
 }
 
 void Gatekeeper::complete_control_frame(const Peer& peer, Datagram::Head& head,
                                         std::uint64_t now_ns) {
   const Requester& requester = requester_of(peer);
-  Frame& frame = head.frame;
-  if (frame.kind() == FrameKind::kAck) {
-    if ((inputs_.options.features & agent_feature::kShared) != 0) write_queue_state(frame, now_ns);
-    if (requester.history.may_run) frame.flags = frame_flag::kAgain;
-  } else if (frame.kind() == FrameKind::kAccept) {
-    complete_accept(requester.history, frame);
-    frame.offset.set(inputs_.options.replica_tag);
-  } else if (frame.kind() == FrameKind::kProbe && !requester.requests.empty() &&
+  const FrameKind kind = head.frame.kind();
+  if (kind == FrameKind::kAck) {
+    AckWriter ack(head.frame);
+    if ((inputs_.options.features & agent_feature::kShared) != 0) write_queue_state(ack, now_ns);
+    if (requester.history.may_run) ack.allow_run();
+  } else if (kind == FrameKind::kAccept) {
+    AcceptWriter accept(head.frame);
+    complete_accept(requester.history, accept);
+    accept.set_replica_tag(inputs_.options.replica_tag);
+  } else if (kind == FrameKind::kProbe && !requester.requests.empty() &&
              head.envelope.type == std::to_underlying(MessageType::kData)) {
     head.envelope.flags = message_flag::kNotify;  // Routers then report if the caller has ended.
   }
 }
 
-void Gatekeeper::complete_refusal(Frame& frame) const noexcept {
-  if (frame.extra.get() != std::to_underlying(RefuseReason::kBusy)) return;
-  if (frame.message_type.get() == busy_type::kKeepsTurn) {
-    frame.size.set(kAtWorkSize);
-    frame.next.set(admission_.is_stalled() ? kStalledQueue
-                                           : static_cast<std::uint32_t>(handlers_.waiting()));
-  } else if (frame.message_type.get() == busy_type::kLeaving && drain_.has_successor) {
-    frame.size.set(kAtWorkSize);
+void Gatekeeper::complete_refusal(RefusalWriter refusal) const noexcept {
+  if (!refusal.view().refuses(RefuseReason::kBusy)) return;
+  const BusyAnswer busy = RefusalView(refusal.view()).busy();
+  if (busy.has_ticket) {
+    refusal.mark_at_work();
+    refusal.set_queue_length(
+        admission_.is_stalled() ? kStalledQueue : static_cast<std::uint32_t>(handlers_.waiting()));
+  } else if (busy.is_leaving && drain_.has_successor) {
+    refusal.mark_at_work();
   }
 }
 
 // The room limits a publisher's window, and the backlog steers it to other members of a group.
-void Gatekeeper::write_queue_state(Frame& acknowledgement, std::uint64_t now_ns) noexcept {
+void Gatekeeper::write_queue_state(AckWriter ack, std::uint64_t now_ns) noexcept {
   const auto queued = static_cast<std::uint32_t>(handlers_.waiting());
   const std::uint32_t limit = drain_.is_draining() ? 0 : inputs_.options.max_waiting;
-  acknowledgement.offset.set(std::min<std::uint32_t>(limit - std::min(limit, queued), UINT16_MAX) +
-                             1);
+  ack.set_queue_space(std::min<std::uint32_t>(limit - std::min(limit, queued), UINT16_MAX));
   if (admission_.wait(load<Big64>(inputs_.options.self.bytes.data()).get(), now_ns) != Wait::kNone)
-    acknowledgement.size.set(admission_.is_stalled() ? kStalledQueue : queued);
+    ack.set_backlog(admission_.is_stalled() ? kStalledQueue : queued);
 }
 
 }  // namespace sluice::agentlib

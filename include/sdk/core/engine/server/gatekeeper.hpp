@@ -26,14 +26,14 @@ class Gatekeeper {
   // Queues an accept frame or a refusal for an offer. It checks access, size, shutdown and room.
   // For an offer to one replica, or from a sender that needs free slots, it also asks Admission. A
   // broadcast outside this agent's period is ignored.
-  void handle_offer(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_offer(Peer& peer, const Received& in, OfferView frame, std::uint64_t now_ns);
   // Returns whether the agent takes this fragment of a new message. Otherwise it has refused or
   // ignored the fragment. It checks access, shutdown, earlier refusals and the handler's capacity,
   // but not memory. It also updates the sender's RequestPolicy, and uses up its acceptance or
   // invitation.
-  bool admits(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  bool admits(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns);
   // Remembers a refused packet, so that its late copies are refused as well.
-  static void note_refused(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  static void note_refused(Peer& peer, FragmentView frame, std::uint64_t now_ns);
   // Removes the ticket or invitation of an offer, because the peer no longer needs it.
   void handle_returned_ticket(Peer& peer, std::uint64_t transfer);
   // Decides whether the peer may send its next one-way message to this address without an offer. It
@@ -55,32 +55,32 @@ class Gatekeeper {
   void complete_control_frame(const Peer& peer, Datagram::Head& head, std::uint64_t now_ns);
   // Adds to a busy refusal that the handlers are occupied and how long the queue is, or that a
   // successor follows. Other refusals stay unchanged.
-  void complete_refusal(Frame& frame) const noexcept;
+  void complete_refusal(RefusalWriter refusal) const noexcept;
 
  private:
   // Returns whether it has refused the frame; see set_withdrawn().
-  bool refuse_if_withdrawn(const Peer& peer, const Received& in, const Frame& frame,
+  bool refuse_if_withdrawn(const Peer& peer, const Received& in, MessageView frame,
                            std::uint64_t now_ns);
   // Builds a ticket with the offer's age and priority, and returns the verdict of Admission. For
   // kRefuse, it also queues the busy refusal.
-  Admission::Verdict judge_offer(Peer& peer, const Received& in, const Frame& frame,
+  Admission::Verdict judge_offer(Peer& peer, const Received& in, MessageView frame,
                                  std::uint64_t now_ns);
   // Like admits(), for a message that follows an accepted offer or an invitation. One-way and
   // invited messages pass. An acceptance reserves no slot, so other requests are refused as busy if
   // they would now wait too long.
-  bool admits_offered(Peer& peer, std::uint64_t sent_to, const Frame& frame, std::uint64_t now_ns);
+  bool admits_offered(Peer& peer, std::uint64_t sent_to, FragmentView frame, std::uint64_t now_ns);
   // Returns whether a shutdown or a handover keeps this message out.
-  bool is_closed_to(const Peer& peer, const Frame& frame) const;
+  bool is_closed_to(const Peer& peer, MessageView frame) const;
   // Returns true for a call to all replicas that began outside the period from
   // EngineOptions::broadcasts_from_ns to broadcasts_until_ns.
-  bool ignores_broadcast(const Envelope& envelope, const Frame& frame,
+  bool ignores_broadcast(const Envelope& envelope, MessageView frame,
                          std::uint64_t now_ns) const noexcept;
   // Refuses the frame as busy because no handler is free. It is counted as kRefusedStalled if the
   // program is slow, and otherwise as kRefusedPlaces.
-  void refuse_occupied(const Peer& peer, const Frame& frame, std::uint64_t now_ns);
-  // Writes how many more messages the agent can queue (none during a drain), plus 1. If a new
+  void refuse_occupied(const Peer& peer, MessageView frame, std::uint64_t now_ns);
+  // Writes how many more messages the agent can queue (none during a drain). If a new
   // message would have to wait, also writes the backlog, or kStalledQueue during a stall.
-  void write_queue_state(Frame& acknowledgement, std::uint64_t now_ns) noexcept;
+  void write_queue_state(AckWriter ack, std::uint64_t now_ns) noexcept;
 
   const EngineInputs& inputs_;
   PeerTransport& transport_;

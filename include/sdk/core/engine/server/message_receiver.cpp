@@ -8,11 +8,10 @@
 
 namespace sluice::agentlib {
 
-MessagePtr MessageReceiver::assemble(Peer& peer, const Received& in, const Frame& frame,
+MessagePtr MessageReceiver::assemble(Peer& peer, const Received& in, FragmentView frame,
                                      std::uint64_t now_ns) {
-  const std::uint64_t transfer = frame.transfer.get();
-  const bool is_direct = (transfer & kCallTransfer) != 0;  // to a capability, without an offer
-  const bool confirm = is_direct && (in.envelope.flags & message_flag::kAllMembers) == 0;
+  const std::uint64_t transfer = frame.transfer();
+  const bool confirm = frame.is_direct() && (in.envelope.flags & message_flag::kAllMembers) == 0;
   // A repeatable call can arrive again after many newer calls of the other agent.
   const bool is_new = confirm && peer.incoming().is_forgotten(transfer) &&
                       !requester_of(peer).requests.find(transfer) &&
@@ -36,7 +35,7 @@ MessagePtr MessageReceiver::assemble(Peer& peer, const Received& in, const Frame
     Gatekeeper::note_refused(peer, frame, now_ns);
     return nullptr;
   }
-  const auto has_space = [&] { return handlers_.has_room_for_message(frame.size.get()); };
+  const auto has_space = [&] { return handlers_.has_room_for_message(frame.message_bytes()); };
   // A list of callers holds for all bytes of a message, so none may have come in plaintext.
   Assembled got = peer.incoming().add(in, frame, has_space, access_.has_lists(), now_ns);
   if (got.refused != RefuseReason::kNone) {
@@ -45,40 +44,38 @@ MessagePtr MessageReceiver::assemble(Peer& peer, const Received& in, const Frame
     transport_.refusals().refuse(peer.id(), frame, got.refused);
     return nullptr;
   }
-  const bool is_request = (frame.flags & frame_flag::kAnswerWanted) != 0;
-  const bool has_more = (frame.flags & frame_flag::kMore) != 0;
-  peer.acks().add(frame, is_fragmented(in, frame) || !is_request || has_more, now_ns);
+  peer.acks().add(frame, is_fragmented(in, frame) || !frame.wants_reply() || frame.starts_stream(),
+                  now_ns);
   if (!got.message) return nullptr;
   peer.incoming().finish(transfer);
   if (confirm) peer.acks().add_accept(transfer);
   return std::move(got.message);
 }
 
-void MessageReceiver::deliver(Peer& peer, const Received& in, const Frame& frame,
+void MessageReceiver::deliver(Peer& peer, const Received& in, FragmentView frame,
                               MessagePtr&& message, std::uint64_t now_ns) {
-  const bool is_post = (frame.flags & frame_flag::kPost) != 0;
+  const bool is_post = frame.is_post();
   tally_.count(is_post ? Counter::kReceivedUnconfirmed : Counter::kReceived);
   message->sent_to = addressed(in.envelope);
   if (tool_call::is_routed(frame))
     message->function = std::exchange(message->sent_to, access_.tool_server_of(message->sent_to));
-  message->broadcast = broadcast_number(in.envelope, peer.incarnation(), frame.transfer.get());
+  message->broadcast = broadcast_number(in.envelope, peer.incarnation(), frame.transfer());
   message->priority = in.envelope.traffic_class();
-  admission_.arrived(*message, frame.transfer.get(), now_ns);
-  const std::uint32_t left_ms = frame.extra.get();
+  admission_.arrived(*message, frame.transfer(), now_ns);
+  const std::uint32_t left_ms = frame.timeout_ms();
   if (left_ms != 0) message->deadline_ns = now_ns + left_ms * kNsPerMs;
-  const bool has_more = (frame.flags & frame_flag::kMore) != 0;
-  const bool wants_reply = (frame.flags & frame_flag::kAnswerWanted) != 0;
+  const bool has_more = frame.starts_stream();
+  const bool wants_reply = frame.wants_reply();
   if (!wants_reply && !has_more) {
     if (is_post) message->flags = SLUICE_UNCONFIRMED;
-    if ((frame.flags & frame_flag::kAgain) != 0)
-      gatekeeper_.decide_run(peer, message->sent_to, now_ns);
+    if (frame.continues_run()) gatekeeper_.decide_run(peer, message->sent_to, now_ns);
     return handlers_.add_one_way(std::move(message));
   }
   auto request = std::make_unique<Request>();
   request->wants_reply = wants_reply;
   request->peer = &peer;
-  request->transfer = frame.transfer.get();
-  request->is_of_run = (frame.flags & frame_flag::kAgain) != 0;
+  request->transfer = frame.transfer();
+  request->is_of_run = frame.continues_run();
   request->is_sealed = in.caller != nullptr;
   request->key = in.envelope.routing_key.get();
   request->priority = in.envelope.traffic_class();

@@ -24,7 +24,7 @@ class MessageReceiver {
         gatekeeper_(gatekeeper) {}
 
   // Handles a valid fragment of a whole message, or of a stream's first chunk.
-  void handle_fragment(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns) {
+  void handle_fragment(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns) {
     if (MessagePtr message = assemble(peer, in, frame, now_ns))
       deliver(peer, in, frame, std::move(message), now_ns);
   }
@@ -32,11 +32,11 @@ class MessageReceiver {
   // delivering that message. It filters duplicates, asks the Gatekeeper and checks for room. A
   // complete transfer is marked as finished, and is confirmed with an accept frame if it came as an
   // offer.
-  MessagePtr assemble(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  MessagePtr assemble(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns);
   // Counts a complete message, sets its address, rank and deadline, and queues it for a handler. A
   // request or stream gets a Request whose caller is watched, and a stream goes to the
   // StreamReceiver. A request that needs a free slot and finds none goes back to its sender.
-  void deliver(Peer& peer, const Received& in, const Frame& frame, MessagePtr&& message,
+  void deliver(Peer& peer, const Received& in, FragmentView frame, MessagePtr&& message,
                std::uint64_t now_ns);
 
  private:

@@ -39,7 +39,8 @@ void PostReceiver::handle_mirrored(Received in) {
       frame.kind() == FrameKind::kOffer && in.envelope.sequence.get() != 0;
   if (frame.kind() != FrameKind::kPiece && !is_capability_offer) return;
   in.payload = in.payload.subspan(sizeof frame);
-  in.envelope.message_type = frame.flags == frame_flag::kRecords ? Big16(0) : frame.message_type;
+  const MessageView message{FrameView(frame)};
+  in.envelope.message_type.set(message.has_records() ? 0 : message.message_type());
   handle_post(in);
 }
 

@@ -26,11 +26,11 @@ void note_stand_in(EarlyRecords& early, const Received& in) {
 
 }  // namespace
 
-void RecordReceiver::handle_fragment(Peer& peer, const Received& in, Frame frame,
+void RecordReceiver::handle_fragment(Peer& peer, const Received& in, RecordsView frame,
                                      std::uint64_t now_ns) {
-  const std::uint64_t transfer = frame.transfer.get();
-  const std::uint64_t distance = record_type::distance(frame.message_type.get());
-  if (distance >= transfer || (transfer & kCallTransfer) != 0) {
+  const std::uint64_t transfer = frame.transfer();
+  const std::uint64_t distance = frame.distance();
+  if (distance >= transfer || frame.is_direct()) {
     ++tally_.protocol().malformed;
     return;
   }
@@ -39,7 +39,6 @@ void RecordReceiver::handle_fragment(Peer& peer, const Received& in, Frame frame
   if (transfer < early.next && !peer.incoming().is_finished(transfer))
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kAbandoned);
   early.next = std::max(early.next, transfer - distance);
-  frame.flags = 0;
   const bool is_next = transfer <= early.next;
   if (!is_next && early.records != 0 && early.records >= inputs_.options.max_waiting &&
       !peer.incoming().is_finished(transfer) && !peer.incoming().has_begun(false, transfer, 0))
@@ -53,10 +52,10 @@ void RecordReceiver::handle_fragment(Peer& peer, const Received& in, Frame frame
     early.last = std::max(early.last, transfer);
   if (!message) return;
   release_predecessor(peer, in);
-  message->type = frame.message_type.get();
+  message->type = frame.message_type();
   message->sent_to = addressed(in.envelope);
   message->priority = in.envelope.traffic_class();
-  if (frame.extra.get() != 0) message->deadline_ns = now_ns + (frame.extra.get() * kNsPerMs);
+  if (frame.timeout_ms() != 0) message->deadline_ns = now_ns + (frame.timeout_ms() * kNsPerMs);
   early.records += records_in(*message);
   early.bytes += message->size;
   if (early.messages.empty()) early.due_ns = now_ns + limits::kOutageNs;
@@ -69,7 +68,7 @@ void RecordReceiver::handle_fragment(Peer& peer, const Received& in, Frame frame
   early.is_holder = true;
 }
 
-void RecordReceiver::handle_single(Peer& peer, const Received& in, const Frame& frame,
+void RecordReceiver::handle_single(Peer& peer, const Received& in, FragmentView frame,
                                    std::uint64_t now_ns) {
   note_stand_in(requester_of(peer).early, in);
   MessagePtr message = messages_.assemble(peer, in, frame, now_ns);

@@ -24,9 +24,9 @@ class RecordReceiver {
 
   // Reassembles a valid fragment with frame_flag::kRecords, and queues the complete message for
   // deliver_ready(). Refuses it if it was skipped already, or too many records wait out of order.
-  void handle_fragment(Peer& peer, const Received& in, Frame frame, std::uint64_t now_ns);
+  void handle_fragment(Peer& peer, const Received& in, RecordsView frame, std::uint64_t now_ns);
   // Handles a valid fragment with frame_flag::kSingleRecord, whose message waits for no transfer.
-  void handle_single(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_single(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns);
   // Call this after each frame. Delivers the records that no longer wait for an earlier transfer.
   void deliver_ready(Peer& peer) {
     if (!requester_of(peer).early.messages.empty()) release(peer, false);

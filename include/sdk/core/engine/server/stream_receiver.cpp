@@ -8,8 +8,8 @@
 namespace sluice::agentlib {
 
 // Messages in parts that are joined here must leave room for each other to grow.
-bool StreamReceiver::may_start(const Frame& frame) const noexcept {
-  const bool is_joined = (frame.flags & frame_flag::kMore) != 0 && !inputs_.options.hands_out_parts;
+bool StreamReceiver::may_start(MessageView frame) const noexcept {
+  const bool is_joined = frame.starts_stream() && !inputs_.options.hands_out_parts;
   return !is_joined || requests_.joiner().bytes() <= inputs_.options.max_memory / 4;
 }
 
@@ -25,9 +25,9 @@ void StreamReceiver::start(Request& request, MessagePtr first) {
   input.parts.push_back(std::move(first));
 }
 
-bool StreamReceiver::has_room_for(const Request& request, const Frame& frame) {
-  const std::uint32_t part = frame.extra.get();
-  const std::uint32_t size = frame.size.get();
+bool StreamReceiver::has_room_for(const Request& request, FragmentView frame) {
+  const std::uint32_t part = frame.chunk_number();
+  const std::uint32_t size = frame.message_bytes();
   const std::uint32_t limit = PartsIn::max_ahead(frame);
   Input& input = *request.input;
   const bool is_next = part == input.next_part;
@@ -49,11 +49,11 @@ bool StreamReceiver::has_room_for(const Request& request, const Frame& frame) {
   return memory_.fits(size, MemoryShare::kWhole);
 }
 
-void StreamReceiver::handle_fragment(Peer& peer, const Received& in, const Frame& frame,
+void StreamReceiver::handle_fragment(Peer& peer, const Received& in, FragmentView frame,
                                      std::uint64_t now_ns) {
-  const std::uint64_t transfer = frame.transfer.get();
-  const std::uint32_t part = frame.extra.get();
-  const std::uint32_t size = frame.size.get();
+  const std::uint64_t transfer = frame.transfer();
+  const std::uint32_t part = frame.chunk_number();
+  const std::uint32_t size = frame.message_bytes();
   Request* request = requester_of(peer).requests.find(transfer);
   if (request == nullptr || !request->input || request->input->has(part)) {
     // The part is a repetition, or the program has already replied to the message. If the message
@@ -86,7 +86,7 @@ void StreamReceiver::handle_fragment(Peer& peer, const Received& in, const Frame
   got.message->id = request->id;
   got.message->part = part;
   got.message->flags = SLUICE_PART;
-  if ((frame.flags & frame_flag::kLastPart) != 0) got.message->flags |= SLUICE_LAST;
+  if (frame.is_last_chunk()) got.message->flags |= SLUICE_LAST;
   deliver_chunks(*request, input.put_in_order(std::move(got.message)));
 }
 

@@ -28,7 +28,7 @@ class StreamReceiver {
         handlers_(handlers) {}
 
   // Returns false if the frame would start a stream for which there is no room to be joined.
-  bool may_start(const Frame& frame) const noexcept;
+  bool may_start(MessageView frame) const noexcept;
   // Starts the request's stream with its first chunk. With EngineOptions::hands_out_parts, that
   // chunk is queued for a handler. Otherwise it is kept to be joined.
   void start(Request& request, MessagePtr first);
@@ -36,7 +36,7 @@ class StreamReceiver {
   // deliver_chunks(). Refuses it if there is no room, if the stream is too large or abandoned, or
   // if it is plaintext in an encrypted stream. Duplicates and chunks of ended requests are only
   // acknowledged.
-  void handle_fragment(Peer& peer, const Received& in, const Frame& frame, std::uint64_t now_ns);
+  void handle_fragment(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns);
 
   // Takes the request's next chunk. With `notifies`, an event follows kNone when a chunk arrives.
   // The chunk leaves the memory budget. Reading the last chunk of a one-way stream confirms the
@@ -52,7 +52,7 @@ class StreamReceiver {
  private:
   // Returns whether the stream's window and the memory budget allow a new chunk. If memory for
   // joining is short, this may make the request the favoured one.
-  bool has_room_for(const Request& request, const Frame& frame);
+  bool has_room_for(const Request& request, FragmentView frame);
   // Moves this chunk, if any, and those that have waited for it to Input::parts. Then it calls
   // deliver_joined() for a complete stream that is to be joined, or queues SLUICE_EVENT_READABLE if
   // the program waits.

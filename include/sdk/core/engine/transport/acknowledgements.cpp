@@ -4,8 +4,8 @@
 
 namespace sluice::agentlib {
 
-void Acknowledgements::add(const Frame& frame, bool is_urgent, std::uint64_t now_ns) {
-  if (frame.packet.get() != 0) add_packet(frame.packet.get());
+void Acknowledgements::add(FragmentView frame, bool is_urgent, std::uint64_t now_ns) {
+  if (frame.packet() != 0) add_packet(frame.packet());
   if (is_urgent) {
     is_due_ = true;
   } else {

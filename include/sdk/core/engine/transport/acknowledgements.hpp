@@ -12,7 +12,7 @@
 #include "sdk/core/engine/common/timers.hpp"
 #include "sdk/core/engine/transport/path.hpp"
 #include "sdk/core/engine/transport/windows.hpp"
-#include "sluice/wire/frame.hpp"
+#include "sluice/wire/frame_views.hpp"
 
 namespace sluice::agentlib {
 
@@ -20,10 +20,10 @@ class Acknowledgements {
  public:
   // Records the frame's packet. Unless `is_urgent`, the acknowledgement waits briefly for a frame
   // that can carry it.
-  void add(const Frame& frame, bool is_urgent, std::uint64_t now_ns);
+  void add(FragmentView frame, bool is_urgent, std::uint64_t now_ns);
   // Records the packet of a cancel frame, and acknowledges it at once.
-  void add_cancel(const Frame& frame) noexcept {
-    if (frame.packet.get() != 0) packets_.add(frame.packet.get());
+  void add_cancel(CancelView frame) noexcept {
+    if (frame.packet() != 0) packets_.add(frame.packet());
     is_due_ = true;
   }
   // Makes an acknowledgement due, so that the peer's next turn sends it.

@@ -21,13 +21,14 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
     const bool has_newer = acks.is_due() || acks.next_ns() != kNever;
     const PacketWindow packets = acks.pop_overflow();
     write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
-    out.head.frame.next.set(packets.next());
-    out.head.frame.map.set(packets.map());
+    AckWriter ack(out.head.frame);
+    ack.set_next_expected_packet(packets.next());
+    ack.set_arrived_packets(packets.map());
     if (has_newer) acks.send_now();
   } else if (acks.is_due() && acks.accept_count() != 0) {
     const std::uint64_t transfer = acks.pop_accept();
     write_head(out, peer.id(), FrameKind::kAccept, &peer, now_ns);
-    out.head.frame.transfer.set(transfer);
+    AcceptWriter(out.head.frame).set_transfer(transfer);
   } else if (peer.pop_probe_request()) {
     write_head(out, peer.id(), FrameKind::kProbe, &peer, now_ns);
   } else if (const auto fragment = next_fragment(peer, now_ns)) {
@@ -62,39 +63,40 @@ void FrameWriter::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* 
   e.source = options.self;
   e.routing_key = load<Big64>(to.bytes.data());
   e.timestamp_ns.set(now_ns + options.epoch_ns);
-  Frame& f = out.head.frame;
-  f.version_and_kind =
-      static_cast<std::uint8_t>(agent_frame::kVersion << 4 | std::to_underlying(kind));
-  f.incarnation.set(options.incarnation);
-  f.credit.set(peers_.credit());
+  HeaderWriter frame(out.head.frame);
+  frame.set_kind(kind);
+  frame.set_incarnation(options.incarnation);
+  frame.set_credit_kib(peers_.credit());
   const std::uint32_t features =
       options.features |
       inputs_.router.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
       (peer == nullptr ? 0 : peer->requested_timeout_s() << agent_feature::kPatienceShift);
-  if (kind == FrameKind::kAck || kind == FrameKind::kAccept) f.extra.set(features);
+  if (kind == FrameKind::kAck || kind == FrameKind::kAccept)
+    AnswerWriter(out.head.frame).set_features(features);
   // Like the queue state, these fields have no feature bit, and are absent without the latest one.
   if (kind == FrameKind::kAck && (options.features & agent_feature::kShared) != 0) {
-    f.transfer.set(peers_.allowance());
-    f.message_type.set(static_cast<std::uint16_t>(tally_[Counter::kDroppedSocket]));
+    AckWriter ack(out.head.frame);
+    ack.set_allowance_bytes(peers_.allowance());
+    ack.set_socket_drops(tally_[Counter::kDroppedSocket]);
   }
-  if (peer == nullptr || peer->incarnation() == 0) f.map.set(features);
+  if (peer == nullptr || peer->incarnation() == 0) frame.set_unaddressed_features(features);
   if (peer == nullptr) return;
-  f.next.set(peer->acks().packets().next());
-  if (peer->incarnation() != 0) f.map.set(peer->acks().packets().map());
-  f.heard.set(static_cast<std::uint32_t>(peer->incarnation()));
+  frame.set_next_expected_packet(peer->acks().packets().next());
+  if (peer->incarnation() != 0) frame.set_arrived_packets(peer->acks().packets().map());
+  frame.address_to(peer->incarnation());
   peer->acks().mark_sent();
   if (kind == FrameKind::kAck) peer->acks().note_limits_stated(tally_[Counter::kDroppedSocket]);
 }
 
 void FrameWriter::write_refusal(const Refusal& refusal, Datagram& out, std::uint64_t now_ns) {
   write_head(out, refusal.to, FrameKind::kRefuse, nullptr, now_ns);
-  Frame& f = out.head.frame;
-  f.heard.set(refusal.heard);
-  f.map.set(0);
-  f.transfer.set(refusal.transfer);
-  f.offset.set(refusal.packet);
-  f.message_type.set(refusal.type);
-  f.extra.set(std::to_underlying(refusal.reason));
+  RefusalWriter frame(out.head.frame);
+  frame.address_to(refusal.heard);
+  frame.set_arrived_packets(0);
+  frame.set_transfer(refusal.transfer);
+  frame.set_refused_packet(refusal.packet);
+  frame.set_detail(refusal.type);
+  frame.set_reason(refusal.reason);
 }
 
 [[gnu::always_inline]] inline std::optional<Sender::Piece> FrameWriter::next_fragment(
@@ -114,7 +116,7 @@ void FrameWriter::write_fragment(Peer& peer, const Sender::Piece& fragment, Data
   const Outgoing& message = *fragment.message;
   if (fragment.is_repeated) tally_.count(Counter::kResent);
   write_head(out, peer.id(), message.kind, &peer, now_ns);
-  out.body = fill_frame(peer, fragment, out.head.frame, now_ns);
+  out.body = fill_frame(peer, fragment, FragmentWriter(out.head.frame), now_ns);
   out.alone = !peer.sender().path().may_join();
   Envelope& e = out.head.envelope;
   e.set_class_and_lifetime(message.priority, 0);
@@ -129,19 +131,20 @@ void FrameWriter::write_fragment(Peer& peer, const Sender::Piece& fragment, Data
     message.source->write_options(insert_options(out, message.option_bytes));
 }
 
-Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& fragment, Frame& f,
+Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& fragment, FragmentWriter frame,
                               std::uint64_t now_ns) {
   const Outgoing& message = *fragment.message;
-  f.flags = peer.supported_flags(message.flags);
+  frame.set_flags(peer.supported_flags(message.flags));
   if ((message.flags & frame_flag::kPart) != 0 && peer.sender().path().is_scaled())
-    f.flags |= frame_flag::kScaled;
-  f.message_type.set(message.type);
-  f.packet.set(fragment.packet);
-  f.transfer.set(message.transfer);
-  f.offset.set(fragment.bytes.from);
-  f.size.set(message.payload.size());
-  f.extra.set(message.part);
-  if (message.source != nullptr) message.source->complete_frame(f, fragment.is_repeated, now_ns);
+    frame.mark_scaled();
+  frame.set_message_type(message.type);
+  frame.set_packet(fragment.packet);
+  frame.set_transfer(message.transfer);
+  frame.set_offset(fragment.bytes.from);
+  frame.set_message_bytes(message.payload.size());
+  frame.set_chunk_number(message.part);
+  if (message.source != nullptr)
+    message.source->complete_frame(frame, fragment.is_repeated, now_ns);
   return message.payload.bytes().subspan(fragment.bytes.from,
                                          fragment.bytes.to - fragment.bytes.from);
 }
@@ -183,7 +186,7 @@ void FrameWriter::coalesce(Peer& peer, const Sender::Piece& first, Datagram& out
     const std::optional<Sender::Piece> fragment = peer.sender().next(most, now_ns);
     if (!fragment) break;
     Frame frame = out.head.frame;
-    const Bytes bytes = fill_frame(peer, *fragment, frame, now_ns);
+    const Bytes bytes = fill_frame(peer, *fragment, FragmentWriter(frame), now_ns);
     store(body + used, frame);
     if (!bytes.empty()) std::memcpy(body + used + sizeof frame, bytes.data(), bytes.size());
     used += static_cast<std::uint32_t>(sizeof frame + bytes.size());

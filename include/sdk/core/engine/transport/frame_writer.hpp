@@ -66,7 +66,7 @@ class FrameWriter {
                       std::uint64_t now_ns);
   // Writes the frame fields that describe the fragment, lets the MessageSource add its own, and
   // returns the fragment's payload.
-  static Bytes fill_frame(Peer& peer, const Sender::Piece& fragment, Frame& f,
+  static Bytes fill_frame(Peer& peer, const Sender::Piece& fragment, FragmentWriter frame,
                           std::uint64_t now_ns);
   // Appends further small messages to the datagram that contains `first`, if the router's terms
   // allow that. It also requests those terms.

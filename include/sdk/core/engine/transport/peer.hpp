@@ -101,14 +101,12 @@ class Peer {
   bool supports(std::uint32_t feature) const noexcept { return (features_ & feature) != 0; }
   // Adds a cancellation to the sender. The caller ensures that the peer gets a turn to send.
   void queue_cancel(std::uint64_t transfer);
-  // Reads the peer's limits from a frame. Only acknowledgement frames state all of them.
-  void handle_limits(const Frame& frame, std::uint64_t now_ns) noexcept {
+  // Reads the limits that only acknowledgement frames state.
+  void handle_limits(AckView ack, std::uint64_t now_ns) noexcept {
     Path& path = sender_.path();
-    path.set_credit(frame.credit.get());
-    if (frame.kind() != FrameKind::kAck) return;
-    const std::uint16_t overflows = frame.message_type.get();
+    const std::uint16_t overflows = ack.socket_drops();
     if (std::exchange(overflows_, overflows) != overflows) path.note_overflow(now_ns);
-    path.set_allowance(frame.transfer.get());
+    path.set_allowance(ack.allowance_bytes());
   }
   // Returns the frame flags without those that the peer's current process does not understand. The
   // peer may have restarted with an older release since a message was queued.

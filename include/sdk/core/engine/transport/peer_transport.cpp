@@ -82,15 +82,14 @@ void PeerTransport::note_timer(std::uint64_t due_ns, std::uint64_t now_ns) noexc
 
 // ---- Receiving.
 
-Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame,
-                                  FirstFrameRules rules, std::uint64_t now_ns) {
+Peer* PeerTransport::admit_sender(const Envelope& envelope, FrameView frame, FirstFrameRules rules,
+                                  std::uint64_t now_ns) {
   Peer* peer = peers_.find(envelope.source);
-  const std::uint64_t incarnation = frame.incarnation.get();
+  const std::uint64_t incarnation = frame.incarnation();
   const bool is_older = incarnation == 0 || (peer != nullptr && incarnation < peer->incarnation());
   const bool is_late = is_stale(envelope, now_ns);
   const bool is_answer =
-      frame.kind() == FrameKind::kRefuse &&
-      frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation);
+      frame.kind() == FrameKind::kRefuse && frame.is_addressed_to(inputs_.options.incarnation);
   if (is_older || (is_late && !is_answer)) {
     ++tally_.protocol().stale;
     if (is_older && !is_late && incarnation != 0) refuse_older(*peer, frame, now_ns);
@@ -102,22 +101,22 @@ Peer* PeerTransport::admit_sender(const Envelope& envelope, const Frame& frame,
   return peers_.find_or_add(envelope.source, now_ns);
 }
 
-void PeerTransport::handle_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
+void PeerTransport::handle_acknowledgement(Peer& peer, const Envelope& envelope, FrameView frame,
                                            std::uint64_t now_ns, Sender::Arrived& arrived) {
-  peer.note_recognition(frame.heard.get() != 0 ? envelope.timestamp_ns.get() : 0);
-  peer.handle_limits(frame, now_ns);
-  peer.sender().acknowledge(frame.next.get(), frame.map.get(), now_ns, arrived);
+  peer.note_recognition(frame.knows_receiver() ? envelope.timestamp_ns.get() : 0);
+  peer.sender().path().set_credit(frame.credit_kib());
+  peer.sender().acknowledge(frame.next_expected_packet(), frame.arrived_packets(), now_ns, arrived);
 }
 
-Outgoing* PeerTransport::handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns) {
-  const auto reason = static_cast<RefuseReason>(frame.extra.get());
+Outgoing* PeerTransport::handle_refusal(Peer& peer, RefusalView refusal, std::uint64_t now_ns) {
+  const RefuseReason reason = refusal.reason();
   Sender& sender = peer.sender();
   if (reason == RefuseReason::kRestarted) {
     // The new process can read only the first frame of an encrypted datagram.
-    for (const std::uint32_t packet : sender.followers_of(frame.offset.get()))
+    for (const std::uint32_t packet : sender.followers_of(refusal.refused_packet()))
       (void)sender.deny(packet, false);
   }
-  Outgoing* message = sender.deny(frame.offset.get(), false);
+  Outgoing* message = sender.deny(refusal.refused_packet(), false);
   if (message == nullptr || reason == RefuseReason::kRestarted) return nullptr;
   if (reason != RefuseReason::kBusy) return message;
   sender.path().capacity().reset();
@@ -129,9 +128,9 @@ Outgoing* PeerTransport::handle_refusal(Peer& peer, const Frame& frame, std::uin
   return message;
 }
 
-void PeerTransport::handle_cancel(Peer& peer, const Frame& frame) {
-  const std::uint64_t transfer = frame.transfer.get();
-  peer.acks().add_cancel(frame);
+void PeerTransport::handle_cancel(Peer& peer, CancelView cancel) {
+  const std::uint64_t transfer = cancel.transfer();
+  peer.acks().add_cancel(cancel);
   peer.incoming().drop_if(
       [&](const Incoming& one) { return !one.is_reply && one.transfer == transfer; });
   peer.incoming().finish(transfer);  // The cancelled message may still arrive.
@@ -172,10 +171,9 @@ bool PeerTransport::is_stale(const Envelope& envelope, std::uint64_t now_ns) con
   return std::max(clock_ns, sent_ns) - std::min(clock_ns, sent_ns) > kOldestNs;
 }
 
-bool PeerTransport::refuse_earlier(const Id& from, const Frame& frame) {
-  const std::uint32_t heard = frame.heard.get();
-  if (heard == 0 || heard == static_cast<std::uint32_t>(inputs_.options.incarnation)) return false;
-  const bool wants_answer = frame.packet.get() != 0 || frame.kind() == FrameKind::kProbe ||
+bool PeerTransport::refuse_earlier(const Id& from, FrameView frame) {
+  if (!frame.knows_receiver() || frame.is_addressed_to(inputs_.options.incarnation)) return false;
+  const bool wants_answer = frame.packet() != 0 || frame.kind() == FrameKind::kProbe ||
                             frame.kind() == FrameKind::kAtWork;
   if (wants_answer) refusals_.refuse(from, frame, RefuseReason::kRestarted);
   return wants_answer;
@@ -183,26 +181,26 @@ bool PeerTransport::refuse_earlier(const Id& from, const Frame& frame) {
 
 // Answers a frame of an earlier start of the peer's program. Routers deliver the answer to the
 // program that has the registration, so only that one acts on it.
-void PeerTransport::refuse_older(Peer& peer, Frame frame, std::uint64_t now_ns) {
-  if (is_superseded(frame)) return;
-  if (frame.kind() == FrameKind::kRefuse && frame.offset.get() != 0 &&
-      frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation)) {
+void PeerTransport::refuse_older(Peer& peer, FrameView frame, std::uint64_t now_ns) {
+  if (frame.refuses(RefuseReason::kSuperseded)) return;
+  const std::uint32_t refused =
+      frame.kind() == FrameKind::kRefuse ? RefusalView(frame).refused_packet() : 0;
+  if (refused != 0 && frame.is_addressed_to(inputs_.options.incarnation)) {
     // No program has this packet, so its message can go to the new incarnation.
-    if (Outgoing* message = peer.sender().deny(frame.offset.get(), false)) {
+    if (Outgoing* message = peer.sender().deny(refused, false)) {
       peer.sender().hold_longer(*message, now_ns);
       peers_.schedule(peer);
     }
   }
-  frame.transfer.set(peer.incarnation());
-  refusals_.refuse(peer.id(), frame, RefuseReason::kSuperseded);
+  refusals_.supersede(peer.id(), frame, peer.incarnation());
 }
 
-bool PeerTransport::believes_superseded(const Frame& frame, std::uint64_t now_ns) const noexcept {
+bool PeerTransport::believes_superseded(RefusalView refusal, std::uint64_t now_ns) const noexcept {
   // The other program's clock may have been wrong, but no agent may use up the numbers.
   constexpr std::uint64_t kDayNs = 86'400 * kNsPerSecond;
   const std::uint64_t latest = incarnation_at(inputs_.options.epoch_ns + now_ns + kDayNs);
-  const std::uint64_t known = frame.transfer.get();
-  return frame.heard.get() == static_cast<std::uint32_t>(inputs_.options.incarnation) &&
+  const std::uint64_t known = refusal.later_incarnation();
+  return refusal.is_addressed_to(inputs_.options.incarnation) &&
          known > inputs_.options.incarnation && known <= latest;
 }
 

@@ -21,12 +21,6 @@ struct Interruptions {
   std::uint64_t suspended_for_ns = 0;  // the length of that suspension
 };
 
-// Returns whether the frame reports a later process with its receiver's name.
-inline bool is_superseded(const Frame& frame) noexcept {
-  return frame.kind() == FrameKind::kRefuse &&
-         frame.extra.get() == std::to_underlying(RefuseReason::kSuperseded);
-}
-
 // Returns whether a router's notice says that there is no route to the receiver.
 constexpr bool is_unroutable(NoticeReason reason) noexcept {
   return reason == NoticeReason::kUnknownDestination || reason == NoticeReason::kUnreachable;
@@ -76,14 +70,12 @@ class PeerTransport {
   // Checks a frame from an unknown process. Returns its peer, which the rules may add, or null if
   // the frame is to be ignored. A frame with a stale timestamp or from a superseded process is
   // counted, and may be refused.
-  Peer* admit_sender(const Envelope& envelope, const Frame& frame, FirstFrameRules rules,
+  Peer* admit_sender(const Envelope& envelope, FrameView frame, FirstFrameRules rules,
                      std::uint64_t now_ns);
   // Reads the features that a frame states, or asks for them if they are needed.
-  void handle_features(Peer& peer, const Frame& frame) const noexcept {
-    if (frame.heard.get() == 0) {
-      peer.handle_features(static_cast<std::uint32_t>(frame.map.get()));
-    } else if (frame.kind() == FrameKind::kAck || frame.kind() == FrameKind::kAccept) {
-      peer.handle_features(frame.extra.get());
+  void handle_features(Peer& peer, FrameView frame) const noexcept {
+    if (const auto features = frame.features()) {
+      peer.handle_features(*features);
     } else if (!peer.knows_features() && inputs_.options.compresses &&
                frame.kind() == FrameKind::kPiece) {
       peer.request_probe();  // A quick reply has replaced the acknowledgement with the features.
@@ -91,15 +83,15 @@ class PeerTransport {
   }
   // Reads the credit and the acknowledgement in a frame that names this agent's process. Moves the
   // messages that are now completely acknowledged from the peer's Sender to `arrived`.
-  static void handle_acknowledgement(Peer& peer, const Envelope& envelope, const Frame& frame,
+  static void handle_acknowledgement(Peer& peer, const Envelope& envelope, FrameView frame,
                                      std::uint64_t now_ns, Sender::Arrived& arrived);
   // Marks a refused fragment for retransmission, after a pause if the peer is busy. Returns its
   // message, so that the owner can end it. Returns null if the message has ended, if the peer has
   // restarted, or if a reply or chunk only has to wait for room.
-  static Outgoing* handle_refusal(Peer& peer, const Frame& frame, std::uint64_t now_ns);
+  static Outgoing* handle_refusal(Peer& peer, RefusalView refusal, std::uint64_t now_ns);
   // Acknowledges a cancellation, and drops the fragments of its message. The transfer counts as
   // finished, so later copies are ignored.
-  static void handle_cancel(Peer& peer, const Frame& frame);
+  static void handle_cancel(Peer& peer, CancelView cancel);
   // Handles a router's notice that the packet in `about` was not delivered. Returns the packet's
   // message, or null if that has ended. The packet will be sent again. Depending on the reason, the
   // message pauses, the window shrinks, or the agent slows down.
@@ -113,9 +105,9 @@ class PeerTransport {
   bool is_stale(const Envelope& envelope, std::uint64_t now_ns) const noexcept;
   // Queues the refusal kRestarted if the frame expects an answer from another process of this
   // agent. Returns whether it did.
-  bool refuse_earlier(const Id& from, const Frame& frame);
-  // Returns whether a frame for which is_superseded() holds names a plausible later process.
-  bool believes_superseded(const Frame& frame, std::uint64_t now_ns) const noexcept;
+  bool refuse_earlier(const Id& from, FrameView frame);
+  // Returns whether the refusal kSuperseded names a plausible later process.
+  bool believes_superseded(RefusalView refusal, std::uint64_t now_ns) const noexcept;
   // Takes an incarnation later than `known`. With `has_calls`, it does nothing and returns false
   // within 30 s of the previous renewal.
   bool renew_incarnation(std::uint64_t known, bool has_calls, std::uint64_t now_ns) noexcept;
@@ -131,7 +123,7 @@ class PeerTransport {
  private:
   // Tells an earlier process of the peer that it is superseded. If the frame refuses a packet, that
   // packet is sent again after a pause.
-  void refuse_older(Peer& peer, Frame frame, std::uint64_t now_ns);
+  void refuse_older(Peer& peer, FrameView frame, std::uint64_t now_ns);
 
   EngineInputs& inputs_;
   // Counts timeouts, stale frames and dropped replies, and is passed to `refusals_` and `writer_`.

@@ -15,8 +15,8 @@ void copy_bytes(Bytes from, std::byte* to) noexcept {
   if (!from.empty()) std::memcpy(to, from.data(), from.size());
 }
 
-Range range_of(const Frame& frame, Bytes fragment) noexcept {
-  return {frame.offset.get(), frame.offset.get() + static_cast<std::uint32_t>(fragment.size())};
+Range range_of(FragmentView frame, Bytes fragment) noexcept {
+  return {frame.offset(), frame.offset() + static_cast<std::uint32_t>(fragment.size())};
 }
 
 bool is_compressed(const Received& in) noexcept {
@@ -25,10 +25,10 @@ bool is_compressed(const Received& in) noexcept {
 
 }  // namespace
 
-Assembled Reassembler::begin(const Received& in, const Frame& frame, bool has_room,
+Assembled Reassembler::begin(const Received& in, FragmentView frame, bool has_room,
                              std::uint64_t now_ns) {
-  const Bytes fragment = in.payload.subspan(sizeof frame);
-  const std::uint32_t size = frame.size.get();
+  const Bytes fragment = in.payload.subspan(sizeof(Frame));
+  const std::uint32_t size = frame.message_bytes();
   if (size > SLUICE_MAX_MESSAGE_BYTES || size > memory_.limit())
     return {nullptr, RefuseReason::kTooLarge};
   const bool may_begin = has_room && partial_.size() < 2 * TransferWindow::kTransfers;
@@ -37,35 +37,35 @@ Assembled Reassembler::begin(const Received& in, const Frame& frame, bool has_ro
   memory_.add(size);
   store(message->from, in.envelope.source);
   if (identity_) message->caller = identity_;
-  message->type = frame.message_type.get();
-  if (starts_transfer(frame) && frame.offset.get() == 0) in.copy_options_to(*message);
-  copy_bytes(fragment, message->bytes() + frame.offset.get());
+  message->type = frame.message_type();
+  if (frame.starts_transfer() && frame.offset() == 0) in.copy_options_to(*message);
+  copy_bytes(fragment, message->bytes() + frame.offset());
   if (fragment.size() == size) {
     const RefuseReason refused = is_compressed(in) ? decompress(message) : RefuseReason::kNone;
     if (refused == RefuseReason::kNone) return {std::move(message)};
     memory_.release(size);
     return {nullptr, refused};
   }
-  Incoming& added = partial_.emplace_back(Incoming{.transfer = frame.transfer.get(),
+  Incoming& added = partial_.emplace_back(Incoming{.transfer = frame.transfer(),
                                                    .part = part_of(frame),
-                                                   .is_reply = is_reply(frame),
+                                                   .is_reply = frame.is_reply(),
                                                    .last_ns = now_ns});
   added.message = std::move(message);
   added.have.add(range_of(frame, fragment));
   return {};
 }
 
-Assembled Reassembler::extend(Incoming& incoming, const Received& in, const Frame& frame,
+Assembled Reassembler::extend(Incoming& incoming, const Received& in, FragmentView frame,
                               bool rejects_mixed, std::uint64_t now_ns) {
-  const Bytes fragment = in.payload.subspan(sizeof frame);
-  const std::uint32_t size = frame.size.get();
+  const Bytes fragment = in.payload.subspan(sizeof(Frame));
+  const std::uint32_t size = frame.message_bytes();
   MessagePtr& message = incoming.message;
   const bool is_mixed = (in.caller == nullptr) != (message->caller == nullptr);
   if (message->size != size || (rejects_mixed && is_mixed) ||
       !incoming.have.add(range_of(frame, fragment)))
     return {nullptr, RefuseReason::kAbandoned};
-  copy_bytes(fragment, message->bytes() + frame.offset.get());
-  if (frame.offset.get() == 0 && starts_transfer(frame)) in.copy_options_to(*message);
+  copy_bytes(fragment, message->bytes() + frame.offset());
+  if (frame.offset() == 0 && frame.starts_transfer()) in.copy_options_to(*message);
   if (in.caller == nullptr) message->caller.reset();
   incoming.last_ns = now_ns;
   if (!incoming.have.covers(size)) return {};

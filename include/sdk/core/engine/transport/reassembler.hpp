@@ -36,16 +36,8 @@ struct Assembled {
 
 // Returns whether the fragment is shorter than its message. Such fragments are acknowledged at
 // once, because their sender waits for that, and a reply would come too late.
-inline bool is_fragmented(const Received& in, const Frame& frame) noexcept {
-  return frame.size.get() > in.payload.size() - sizeof frame;
-}
-
-// Returns whether the fragment lies within its message. Reassembler::add() relies on this.
-inline bool is_valid_fragment(const Received& in, const Frame& frame) noexcept {
-  const std::size_t bytes = in.payload.size() - sizeof frame;
-  const std::uint32_t size = frame.size.get();
-  return frame.offset.get() <= size && bytes <= size - frame.offset.get() &&
-         (bytes != 0 || size == 0) && frame.transfer.get() != 0;
+inline bool is_fragmented(const Received& in, FragmentView frame) noexcept {
+  return frame.message_bytes() > in.payload.size() - sizeof(Frame);
 }
 
 class Reassembler {
@@ -54,13 +46,13 @@ class Reassembler {
   Reassembler(MemoryBudget& memory, const std::shared_ptr<const PeerIdentity>& identity) noexcept
       : memory_(memory), identity_(identity) {}
 
-  // Adds a fragment. `has_room()` decides whether a new message may begin. With `rejects_mixed`, a
-  // message cannot have both encrypted and plaintext fragments.
+  // Adds a valid fragment. `has_room()` decides whether a new message may begin. With
+  // `rejects_mixed`, a message cannot have both encrypted and plaintext fragments.
   template <class HasRoom>
-  Assembled add(const Received& in, const Frame& frame, const HasRoom& has_room, bool rejects_mixed,
+  Assembled add(const Received& in, FragmentView frame, const HasRoom& has_room, bool rejects_mixed,
                 std::uint64_t now_ns) {
     for (Incoming& one : partial_) {
-      if (one.transfer == frame.transfer.get() && one.is_reply == is_reply(frame) &&
+      if (one.transfer == frame.transfer() && one.is_reply == frame.is_reply() &&
           one.part == part_of(frame))
         return extend(one, in, frame, rejects_mixed, now_ns);
     }
@@ -114,16 +106,9 @@ class Reassembler {
   }
 
  private:
-  static bool is_reply(const Frame& frame) noexcept {
-    return (frame.flags & frame_flag::kReply) != 0;
-  }
-  // Returns whether the fragment is of a whole message or a first chunk, and not of a reply.
-  static bool starts_transfer(const Frame& frame) noexcept {
-    return (frame.flags & (frame_flag::kReply | frame_flag::kPart)) == 0;
-  }
   // Returns the number of the fragment's chunk, which is 0 for a whole message.
-  static std::uint32_t part_of(const Frame& frame) noexcept {
-    return starts_transfer(frame) ? 0 : frame.extra.get();
+  static std::uint32_t part_of(FragmentView frame) noexcept {
+    return frame.starts_transfer() ? 0 : frame.chunk_number();
   }
   // Returns the index into `finished_`. Transfers that were numbered as offers have the bit
   // kCallTransfer, and a number space of their own.
@@ -133,11 +118,11 @@ class Reassembler {
   // Allocates a message for the first fragment that arrives, and adds it to the memory budget.
   // Returns it decompressed if it is complete, and otherwise keeps it in `partial_`. Refuses a
   // message that is too large or damaged, or for which there is no room.
-  Assembled begin(const Received& in, const Frame& frame, bool has_room, std::uint64_t now_ns);
+  Assembled begin(const Received& in, FragmentView frame, bool has_room, std::uint64_t now_ns);
   // Copies a further fragment into its message. A complete message leaves `partial_`, and is
   // returned decompressed. Refuses an inconsistent fragment as kAbandoned. A plaintext fragment
   // removes the message's identity.
-  Assembled extend(Incoming& incoming, const Received& in, const Frame& frame, bool rejects_mixed,
+  Assembled extend(Incoming& incoming, const Received& in, FragmentView frame, bool rejects_mixed,
                    std::uint64_t now_ns);
   // Replaces a compressed message by its content, and adjusts the memory budget. Returns kNone, or
   // else kDamaged, kTooLarge, or kBusy if memory is short.

@@ -7,15 +7,17 @@
 #include "sdk/core/engine/common/counters.hpp"
 #include "sdk/core/engine/common/fifo.hpp"
 #include "sluice/base/ids.hpp"
-#include "sluice/wire/frame.hpp"
+#include "sluice/wire/frame_views.hpp"
 
 namespace sluice::agentlib {
 
 struct Refusal {
   Id to;
-  std::uint64_t transfer = 0;  // the refused message or offer; 0 in the announcement of a successor
-  std::uint32_t heard = 0;     // the low half of the incarnation of `to`
-  std::uint32_t packet = 0;    // the refused packet, or 0 if an offer is refused
+  // The refused message or offer. It is 0 in the announcement of a successor, and the later
+  // incarnation with kSuperseded.
+  std::uint64_t transfer = 0;
+  std::uint32_t heard = 0;   // the low half of the incarnation of `to`
+  std::uint32_t packet = 0;  // the refused packet, or 0 if an offer is refused
   RefuseReason reason = RefuseReason::kNone;
   std::uint16_t type = 0;  // a busy_type or a denied_type
 };
@@ -25,13 +27,15 @@ class Refusals {
   explicit Refusals(Counters& tally) : tally_(tally) {}
 
   // Refuses a frame, and increments `counter`. A full queue drops the refusal, as a network might.
-  void refuse(const Id& to, const Frame& frame, RefuseReason reason, Counter counter,
+  void refuse(const Id& to, FrameView frame, RefuseReason reason, Counter counter,
               std::uint16_t type = 0);
   // Counts the refusal as kRefusedFull if the reason is kBusy, and otherwise as kRefusedOther.
-  void refuse(const Id& to, const Frame& frame, RefuseReason reason);
+  void refuse(const Id& to, FrameView frame, RefuseReason reason);
   // Refuses a frame whose sender is not authorised, and counts it as kRefusedCaller. `why` is a
   // denied_type. The reason is kDenied, or kNoKey for plaintext, which older releases understand.
-  void deny(const Id& to, const Frame& frame, std::uint16_t why);
+  void deny(const Id& to, FrameView frame, std::uint16_t why);
+  // Tells the sender of a frame that a later process has its name, and counts kRefusedOther.
+  void supersede(const Id& to, FrameView frame, std::uint64_t later_incarnation);
   // Adds a refusal without counting it, even if the queue is full.
   void push(const Refusal& refusal) { queue_.push(refusal); }
   bool is_full() const noexcept { return queue_.size() >= kMaxQueued; }

@@ -22,7 +22,7 @@
 #include "sdk/core/engine/transport/path_size.hpp"
 #include "sdk/core/engine/transport/ranges.hpp"
 #include "sdk/core/engine/transport/windows.hpp"
-#include "sluice/wire/frame.hpp"
+#include "sluice/wire/frame_writers.hpp"
 
 namespace sluice::agentlib {
 
@@ -30,7 +30,7 @@ namespace sluice::agentlib {
 class MessageSource {
  public:
   // Is called for each fragment as it is sent, after the transport has filled in its own fields.
-  virtual void complete_frame(Frame& frame, bool is_repeated, std::uint64_t now_ns) = 0;
+  virtual void complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) = 0;
   // Writes the Outgoing::option_bytes of header options that precede the first fragment.
   virtual void write_options(std::span<std::byte> to) const = 0;
 
