@@ -1,7 +1,9 @@
 // gRPC, as its examples use it: a blocking stub and a server with its own threads. WHERE is an
 // address and port. With the variable TLS, both ends show and demand the certificate in TLS.crt.
+// Token streams use the asynchronous API at both ends, which needs no thread for each stream.
 #include <grpcpp/grpcpp.h>
 
+#include <atomic>
 #include <cstddef>
 #include <cstdlib>
 #include <fstream>
@@ -13,11 +15,15 @@
 #include "echo.grpc.pb.h"
 #include "perf/agent/concurrent.hpp"
 #include "perf/agent/peer.hpp"
+#include "perf/agent/tokens.hpp"
 
 namespace {
 
+using sluice::perf::Clock;
 using sluice::perf::Echo;
+using sluice::perf::Model;
 using sluice::perf::Payload;
+using sluice::perf::TokenSchedule;
 
 // Returns nothing without the variable TLS.
 std::string tls_file(const char* ending) {
@@ -49,7 +55,8 @@ class Client {
     grpc::ChannelArguments arguments;
     arguments.SetMaxReceiveMessageSize(-1);
     arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);  // Clients share no connection.
-    stub_ = Echo::NewStub(grpc::CreateCustomChannel(where, client_credentials(), arguments));
+    channel_ = grpc::CreateCustomChannel(where, client_credentials(), arguments);
+    stub_ = Echo::NewStub(channel_);
   }
 
   std::size_t request(const std::string& payload) {
@@ -101,7 +108,48 @@ class Client {
     return count;
   }
 
+  template <class OnToken>
+  void read_tokens(const std::vector<TokenSchedule>& schedules, Clock::time_point until,
+                   const OnToken& on_token) {
+    struct Stream {
+      grpc::ClientContext context;
+      std::unique_ptr<grpc::ClientAsyncReader<Payload>> reader;
+      Payload token;
+      std::int64_t reads = 0;
+    };
+    const auto model = Model::NewStub(channel_);
+    const auto deadline = std::chrono::system_clock::now() + (until - Clock::now());
+    grpc::CompletionQueue queue;
+    std::vector<Stream> streams(schedules.size());
+    for (std::size_t i = 0; i < streams.size(); ++i) {
+      Payload question;
+      question.set_data(schedules[i].encode());
+      streams[i].context.set_wait_for_ready(true);
+      streams[i].reader = model->AsyncGenerate(&streams[i].context, question, &queue, &streams[i]);
+    }
+    void* tag = nullptr;
+    bool ok = true;
+    for (std::size_t open = streams.size(); open != 0 && Clock::now() < until;) {
+      if (queue.AsyncNext(&tag, &ok, deadline) != grpc::CompletionQueue::GOT_EVENT || !ok) break;
+      Stream& stream = *static_cast<Stream*>(tag);
+      const auto i = static_cast<std::size_t>(&stream - streams.data());
+      if (stream.reads != 0) on_token(i, stream.token.data().size());
+      if (stream.reads++ < schedules[i].count)
+        stream.reader->Read(&stream.token, tag);
+      else
+        --open;
+    }
+    const bool has_failed = !ok;
+    for (Stream& stream : streams)
+      stream.context.TryCancel();
+    queue.Shutdown();
+    while (queue.Next(&tag, &ok)) {
+    }
+    if (has_failed) throw std::runtime_error("a stream has failed");
+  }
+
  private:
+  std::shared_ptr<grpc::Channel> channel_;
   std::unique_ptr<Echo::Stub> stub_;
 };
 
@@ -118,7 +166,70 @@ class Server final : public Echo::Service {
   }
 };
 
+struct ModelCall {
+  grpc::ServerContext context;
+  Payload question;
+  grpc::ServerAsyncWriter<Payload> writer{&context};
+};
+
+// gRPC takes one write at a time for each stream. The tag of a write is its writer.
+class ModelWriter final : public sluice::perf::TokenWriter,
+                          public std::enable_shared_from_this<ModelWriter> {
+ public:
+  explicit ModelWriter(std::unique_ptr<ModelCall> call)
+      : TokenWriter(call->question.data()), call_(std::move(call)) {}
+
+  void handle_completion(bool ok) {
+    const auto self = std::move(while_writing_);
+    state_ = ok ? Outcome::kWritten : Outcome::kCancelled;
+    catch_up();
+  }
+
+ private:
+  Outcome write(const std::string& token, bool may_batch, bool is_last) override {
+    if (const Outcome state = state_; state != Outcome::kWritten) return state;
+    state_ = Outcome::kBlocked;
+    while_writing_ = shared_from_this();
+    Payload payload;
+    payload.set_data(token);
+    grpc::WriteOptions options;
+    if (may_batch) options.set_buffer_hint();
+    if (is_last)
+      call_->writer.WriteAndFinish(payload, options, grpc::Status::OK, this);
+    else
+      call_->writer.Write(payload, options, this);
+    return Outcome::kWritten;
+  }
+
+  std::unique_ptr<ModelCall> call_;
+  std::shared_ptr<ModelWriter> while_writing_;
+  std::atomic<Outcome> state_ = Outcome::kWritten;  // what the next write() will find
+};
+
+void serve_tokens(const char* where) {
+  Model::AsyncService service;
+  grpc::ServerBuilder builder;
+  builder.AddListeningPort(where, server_credentials());
+  builder.RegisterService(&service);
+  const auto queue = builder.AddCompletionQueue();
+  const auto running = builder.BuildAndStart();
+  if (!running) throw std::runtime_error("the server cannot listen");
+  sluice::perf::Pacer pacer;
+  for (;;) {
+    auto call = std::make_unique<ModelCall>();
+    service.RequestGenerate(&call->context, &call->question, &call->writer, queue.get(),
+                            queue.get(), call.get());
+    void* tag = nullptr;
+    bool ok = false;
+    while (queue->Next(&tag, &ok) && tag != call.get())
+      static_cast<ModelWriter*>(tag)->handle_completion(ok);
+    if (tag != call.get() || !ok) throw std::runtime_error("the server has ended");
+    pacer.add(std::make_shared<ModelWriter>(std::move(call)));
+  }
+}
+
 void serve(const char* where) {
+  if (sluice::perf::number("MODEL") != 0) return serve_tokens(where);
   Server server;
   grpc::ServerBuilder builder;
   builder.AddListeningPort(where, server_credentials());
@@ -129,8 +240,13 @@ void serve(const char* where) {
   running->Wait();
 }
 
+void measure(const sluice::perf::Workload& workload) {
+  if (workload.kind == "tokens") return sluice::perf::measure_tokens<Client>(workload);
+  sluice::perf::ask_concurrently<Client>(workload);
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
-  return sluice::perf::peer_main<Client>(argc, argv, serve, sluice::perf::ask_concurrently<Client>);
+  return sluice::perf::peer_main<Client>(argc, argv, serve, measure);
 }

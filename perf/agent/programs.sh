@@ -66,6 +66,7 @@ locate() {
     nats-local) where=nats://127.0.0.1:4223 ;;
     nats-tls) where=nats://10.78.$3.1:4224 ;;
   esac
+  [[ $1 != grpc-tls || $2 != *model* ]] || where=10.78.2.2:7704
   [[ $1 != *-tls ]] || peer=(env "TLS=$work/tls" "${peer[@]}")
   peer=("${as_user[@]}" "${peer[@]}")
 }
@@ -131,6 +132,7 @@ serve_row() {
       done
       ;;
     suspended) serve "$1" suspended "${variables[@]}" ;;
+    tokens) serve "$1" model MODEL=1 ;;
     *) serve "${1%-python}" server ;;
   esac
 }
@@ -143,6 +145,7 @@ run_client() {
   [[ $target != @* ]] || SERVER=$target
   case $2 in
     latency | incast) instance=unnamed-asker ;;
+    tokens) instance=unnamed-model-asker SERVER=bench/agent/$system/model ;;
     suspended) variables+=("SERVER=bench/agent/$system/suspended" "RECEIVER_PID=${pid_of[$1-suspended]}") ;;
   esac
   locate "$system" $instance 1

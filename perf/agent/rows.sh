@@ -41,7 +41,7 @@ add_request_rows() {
 }
 
 add_user_rows() {
-  local system option bytes
+  local system option bytes streams
   for system in sealed grpc-tls nats-tls; do add_request_rows $system; done
   add_request_rows sealed @eight 8
   for option in "${call_options[@]}"; do add_request_rows sealed @eight 8 "$option"; done
@@ -57,6 +57,11 @@ add_user_rows() {
     add_row $system incast 1000000 senders=1
     add_row $system incast 100000 senders=128
   done
+  if [[ $link != veth && $link != 0 ]]; then
+    for streams in 40 400; do
+      for system in sealed grpc-tls; do add_row $system tokens 40 streams=$streams; done
+    done
+  fi
   add_row sealed requests 1000000 @eight 8
   add_row sealed messages 1000 @eight 8
   for system in sealed nats-tls nats; do

@@ -6,12 +6,15 @@
 #include <cstddef>
 #include <cstdlib>
 #include <fstream>
+#include <map>
+#include <memory>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "perf/agent/concurrent.hpp"
 #include "perf/agent/peer.hpp"
+#include "perf/agent/tokens.hpp"
 #include "sluice/agent.h"
 
 namespace {
@@ -21,6 +24,7 @@ using sluice::perf::kTimeoutMs;
 using sluice::perf::number;
 using sluice::perf::print_figure;
 using sluice::perf::Seconds;
+using sluice::perf::TokenSchedule;
 using sluice::perf::Workload;
 
 // A server subscribes to the values whose remainder modulo SUBSCRIBERS is its variable SHARE.
@@ -30,6 +34,28 @@ const char* server() {
   const char* name = std::getenv("SERVER");
   return name != nullptr ? name : "bench/agent/server/1";
 }
+
+class ModelWriter final : public sluice::perf::TokenWriter {
+ public:
+  ModelWriter(sluice_agent* agent, sluice_message* request)
+      : TokenWriter({static_cast<const char*>(request->data), request->size}),
+        agent_(agent),
+        request_(request, sluice_free) {}
+
+ private:
+  Outcome write(const std::string& token, bool may_batch, bool is_last) override {
+    std::uint32_t flags = SLUICE_PART | SLUICE_DONT_WAIT;
+    if (may_batch) flags |= SLUICE_BATCH;
+    if (is_last) flags |= SLUICE_LAST;
+    sluice_error error;
+    if (sluice_reply(agent_, request_.get(), token.data(), token.size(), flags, &error) == 0)
+      return Outcome::kWritten;
+    return error.reason == SLUICE_WOULD_BLOCK ? Outcome::kBlocked : Outcome::kCancelled;
+  }
+
+  sluice_agent* agent_;
+  std::unique_ptr<sluice_message, void (*)(sluice_message*)> request_;
+};
 
 class Agent {
  public:
@@ -83,6 +109,39 @@ class Agent {
     return publish(payload, 1, until, [this] {
       return R"({"topic":)" + std::to_string(++value_ * 7919 % kValues) + "}";
     });
+  }
+
+  template <class OnToken>
+  void read_tokens(const std::vector<TokenSchedule>& schedules, Clock::time_point until,
+                   const OnToken& on_token) {
+    std::map<std::uint64_t, std::size_t> open;  // the stream of each call
+    for (std::size_t i = 0; i < schedules.size(); ++i)
+      open[submit(call_of(schedules[i].encode(), SLUICE_ANSWER_WANTED | SLUICE_PART))] = i;
+    for (sluice_event event; !open.empty() && Clock::now() < until;) {
+      if (sluice_next(agent_, &event, 10) != 1) continue;
+      if (event.kind == SLUICE_EVENT_FAILED) throw std::runtime_error(event.error.text);
+      if (event.kind == SLUICE_EVENT_PART || event.kind == SLUICE_EVENT_REPLY)
+        on_token(open.at(event.id), event.message->size);
+      if (event.kind == SLUICE_EVENT_REPLY) open.erase(event.id);
+      sluice_free(event.message);
+    }
+    for (const auto& [id, stream] : open)
+      sluice_cancel(agent_, id);
+  }
+
+  void serve_tokens() {
+    sluice::perf::Pacer pacer;
+    std::map<std::uint64_t, std::weak_ptr<ModelWriter>> writers;  // by the id of the request
+    sluice::perf::report_ready();
+    for (sluice_event event; sluice_next(agent_, &event, -1) == 1;) {
+      if (event.kind == SLUICE_EVENT_MESSAGE) {
+        const auto writer = std::make_shared<ModelWriter>(agent_, event.message);
+        writers[event.id] = writer;
+        pacer.add(writer);
+      } else if (event.kind == SLUICE_EVENT_ROOM) {
+        if (const auto writer = writers[event.id].lock()) writer->catch_up();
+      }
+    }
   }
 
   // Submits a backlog of requests, and cancels those that are open after `limit`. Returns the
@@ -299,11 +358,13 @@ void measure_suspended(const Workload& workload) {
 void measure(const Workload& workload) {
   if (workload.kind == "backlog") return measure_backlog(workload);
   if (workload.kind == "suspended") return measure_suspended(workload);
+  if (workload.kind == "tokens") return sluice::perf::measure_tokens<Agent>(workload);
   sluice::perf::ask_concurrently<Agent>(workload);
 }
 
 void serve(const char* file) {
   Agent agent(file);
+  if (number("MODEL") != 0) return agent.serve_tokens();
   if (number("OCCUPIED") == 0) return agent.serve();
   Agent occupant(file);
   agent.stay_busy(occupant);
