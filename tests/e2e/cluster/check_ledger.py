@@ -1,14 +1,17 @@
 """Checks the ledger of ledger.sh against the guarantees. Usage: check_ledger.py LEDGER SEAL [EXAMPLES]
 
-1. A confirmed message is handled, unless its receiver or that receiver's gateway is killed, or it is in transit on a
+1. A confirmed message is handled, unless it is still waiting when its receiver is killed, or it is in transit on a
    connection that breaks.
-2. Unless the receiver is killed, one side is told of each loss: by an error for that delivery, by a count that covers
+2. A call fails, or a record is lost, only if a fault can harm its sender or that receiver at that time
+   (ledger_faults.py).
+3. Unless the receiver is killed, one side is told of each loss: by an error for that delivery, by a count that covers
    it, or by a warning about loss at the time of the gap. Only posts and broadcasts may vanish unreported.
-3. If all operations in the ledger are planned, no call fails, and nothing is lost, repeated or reordered. Only a
+4. If all operations in the ledger are planned, no call fails, and nothing is lost, repeated or reordered. Only a
    restart of the jobs daemon may repeat an attempt.
 
-Messages must also be intact, be encrypted if the tenant says so, and run no more often than their kind allows. The
-report groups the violations by rule, kind of message and fault, and shows EXAMPLES of each group (one by default).
+Messages must also be intact, be encrypted if the tenant says so, reach only their addressees, end by their deadlines,
+and run no more often than their kind allows. The report groups the violations by rule, kind of message and fault, and
+shows EXAMPLES of each group (one by default).
 """
 import collections
 import itertools
@@ -18,11 +21,11 @@ import sys
 import time
 
 from ledger import Ledger
-from ledger_losses import loss_violations
+from ledger_failures import count_violations, error_violations, is_late, result_violations, unexplained
+from ledger_faults import Harm
+from ledger_losses import TRANSIT_S, loss_violations
 
-KINDS = ["request", "repeatable", "send", "stream", "broadcast", "post", "job", "publish", "enqueue"]
-CHUNKS = list("1234")
-INTERRUPTIONS = ["kill_agent", "pause_agent", "expire_agent", "kill_gateway", "pause_gateway", "reset_clients"]
+KINDS = ["request", "repeatable", "eager", "send", "stream", "broadcast", "post", "job", "publish", "enqueue"]
 
 
 def runs_too_often(ledger, message):
@@ -32,39 +35,53 @@ def runs_too_often(ledger, message):
             for one, other in itertools.pairwise(message.runs))
     if message.is_for_all:
         # A broadcast is for each process, and a record is for each name.
-        receivers = [ledger.processes[run["process"]] for run in message.runs]
+        receivers = ledger.handlers(message)
         return len({process.agent if message.is_record else process for process in receivers}) < len(receivers)
-    return len(message.runs) > (2 if message.kind == "repeatable" and not ledger.is_planned else 1)
+    if len(message.runs) < 2:
+        return False
+    allowed = 1
+    if message.kind == "repeatable" and ledger.faults_during(message, ledger.handlers(message), Harm.STALLS):
+        allowed += 1
+    if message.kind in ("post", "repeatable") and not any(run["encrypted"] for run in message.runs):
+        allowed += 1  # One link duplicates datagrams.
+    return len(message.runs) > allowed
 
 
 def has_right_replies(message):
     replies = message.end.get("replies", [])
     if message.kind == "stream":
-        return replies == (CHUNKS if message.outcome == "succeeded" else CHUNKS[:len(replies)])
+        chunks = [str(number + 1) for number in range(message.chunks)]
+        return replies == (chunks if message.outcome == "succeeded" else chunks[:len(replies)])
     return set(replies) <= {message.id} and message.result.get("reply", message.id) == message.id
 
 
-def failure_violations(ledger, message):
-    error = message.end
-    if message.runs and error["delivered"] == "no":
-        yield "handled, but reported as not delivered"
-    if message.runs and error["retryable"] and message.kind != "repeatable":
-        yield "handled, but reported as retryable"
-    # A delivered call reaches its handler, unless the receiver or its connection is interrupted first, the caller gives
-    # up while it is in a backlog, or it arrives just before its deadline. The long timeout outlasts every fault.
-    was_given_up = (error["reason"] == "timeout" and message.timeout < 30 or
-                    error["reason"] == "lost contact" and message.addressee)
-    if not message.runs and error["delivered"] == "yes" and message.kind != "job" and not was_given_up and \
-            not ledger.faults_between(message.began, message.ended, *INTERRUPTIONS):
-        yield "reported as delivered, but not handled"
-    has_receiver = any(process.serves_throughout(message) for process in ledger.receivers(message))
-    if ledger.is_planned and has_receiver and message.kind not in ("post", "broadcast"):
-        yield "failed in planned operations"
+def broadcast_violations(ledger, message):
+    """Only a replica that has never responded may be missing without an error, and replies are retransmitted."""
+    handlers, replies = ledger.handlers(message), len(message.end.get("replies", ()))
+    if replies > len(handlers):
+        yield "wrong reply"
+    if replies < sum(not ledger.is_disturbed(message, process) for process in handlers):
+        yield "a reply is missing without an error"
+    if not ledger.is_planned or any(abs(time - message.began) < TRANSIT_S for time in ledger.overflows):
+        return
+    if any(process.serves_throughout(message) and process not in handlers and
+           not ledger.is_disturbed(message, process) for process in ledger.receivers(message)):
+        yield unexplained(ledger, "lost")
+
+
+def may_handle(message, process, time):
+    if message.is_record and not process.id:  # It was killed before it could record its topics.
+        return True
+    # A moving client and its stand-in are two agents, so each can receive the other's messages to a capability.
+    return message.is_for(process) or (
+        bool(message.handler) and process is message.sender and process.has_stand_in(message.began, time))
 
 
 def message_violations(ledger, message, seal):
     if runs_too_often(ledger, message):
         yield "handled too often"
+    if not all(may_handle(message, ledger.processes[run["process"]], run["time"]) for run in message.runs):
+        yield "handled by the wrong agent"
     if not all(run["intact"] for run in message.runs):
         yield "damaged"
     must_be_encrypted = seal == "required" or seal == "offered" and message.kind != "post"
@@ -74,35 +91,44 @@ def message_violations(ledger, message, seal):
         yield "wrong reply"
     if not message.end and message.sender.killed == math.inf:
         yield "never ended"
+    if is_late(ledger, message):
+        yield "ended after its deadline"
     if message.outcome == "failed":
-        yield from failure_violations(ledger, message)
+        yield from error_violations(ledger, message)
+    elif message.outcome == "succeeded" and message.kind == "broadcast":
+        yield from broadcast_violations(ledger, message)
     if "reason" in message.result:  # No handler fails, and the faults cannot use up a job's attempts.
         yield "stored, but without a result"
     elif message.outcome == "succeeded" and not message.runs and \
-            message.kind in ("request", "repeatable", "stream", "job"):
+            message.kind in ("request", "repeatable", "eager", "stream", "job"):
         yield "confirmed, but not handled"
-    for id, error in message.end.get("failed", {}).items():
-        if error["delivered"] == "no" and any(ledger.processes[run["process"]].id == id for run in message.runs):
-            yield "handled, but reported as not delivered"
+    yield from result_violations(ledger, message)
+
+
+def may_have_moved(ledger, run):
+    """A record moves to another member of its group if the first one is leaving or cannot be reached."""
+    record = run.message
+    return not record.is_for_all and any(
+        ledger.faults_on([process], record.began, run.began) or process.has_stand_in(record.began, run.began)
+        for process in (record.sender, *ledger.receivers(record)))
 
 
 def order_violations(ledger):
-    """A gateway may still deliver the records that a client has reported as failed when it lost its connection."""
     for receiver in ledger.processes.values():
-        for publisher, feed in receiver.feeds.items():
+        for feed in receiver.feeds.values():
             newest = -1
-            for message, _ in feed:
-                was_given_up = publisher.is_client and (message.outcome == "failed" or message.end.get("count"))
-                if message.position < newest and (ledger.is_planned or not was_given_up):
-                    yield "out of order", message, [receiver]
-                newest = max(newest, message.position)
+            for run in feed:
+                if run.message.position < newest and not may_have_moved(ledger, run):
+                    yield "out of order", run.message, [receiver]
+                newest = max(newest, run.message.position)
 
 
 def violations(ledger, seal):
     """Returns the violated rule, the message and the receivers concerned, for each violation."""
     found = [(rule, message, []) for message in ledger.messages.values()
              for rule in message_violations(ledger, message, seal)]
-    return sorted([*found, *loss_violations(ledger), *order_violations(ledger)], key=lambda one: one[1].position)
+    found += [*loss_violations(ledger), *count_violations(ledger), *order_violations(ledger)]
+    return sorted(found, key=lambda one: one[1].position)
 
 
 def clock(seconds):
@@ -118,8 +144,9 @@ def print_history(ledger, message, receivers):
     for row in rows:
         details = {key: value for key, value in row.items() if key not in ("event", "process", "time", "call")}
         lines.append((row["time"], f"{row['process']} {row['event']} {json.dumps(details)}"))
-    for fault in ledger.faults_between(first, last):
-        lines.append((fault.began, f"FAULT {fault.name} {fault.target}, for {fault.ended - fault.began:.1f} s"))
+    for fault in ledger.faults_between(first - 10, last):
+        lines.append((fault.began, f"FAULT {fault.name} {fault.target}, for {fault.ended - fault.began:.1f} s, "
+                                   f"users: {' '.join(sorted(fault.users))}"))
     for seconds, text in sorted(lines):
         print(f"    {clock(seconds)} {text}")
 

@@ -4,13 +4,20 @@
     warning                                 The SDK has warned the process.
     began, succeeded, failed                The sender's view of the message `call`. A job succeeds when it is stored.
     flushed                                 The `count` for all records that the process has queued since the last one.
-    handled                                 A handler has started.
+    handled                                 A handler has started, and will take `seconds`. `sender` is an agent's id.
     result                                  A job has ended.
-    fault, repaired                         The scenario has begun or ended a fault or a planned operation.
+    fault, repaired                         The scenario has begun or ended a fault or a planned operation. `users` are
+                                            the agents at the routers of its `target`.
+    overflow                                The queue of a link has dropped frames.
 """
 import collections
 import dataclasses
 import math
+
+from ledger_faults import MOVE_S, Fault, Harm
+
+# What the handler of a `message` has recorded.
+Run = collections.namedtuple("Run", "message began ended")
 
 
 @dataclasses.dataclass(eq=False)
@@ -25,12 +32,19 @@ class Process:
     id: str = ""
     topics: tuple = ()
     warnings: list = dataclasses.field(default_factory=list)
-    # By publisher: the records outside groups that this process has handled, as pairs of message and time.
+    stand_in_calls: list = dataclasses.field(default_factory=list)  # When calls of its stand-ins began.
+    # By handler: its runs in this process.
+    runs: dict = dataclasses.field(default_factory=lambda: collections.defaultdict(list))
+    # By publisher: the first run of each record in this process.
     feeds: dict = dataclasses.field(default_factory=lambda: collections.defaultdict(list))
 
     @property
     def agent(self):
         return self.name.partition(".")[0]
+
+    def has_stand_in(self, first, last):
+        """Whether the client was seen moving around this period. It also moves without a fault, in a failback."""
+        return any(first - MOVE_S <= time <= last + MOVE_S for time in self.stand_in_calls)
 
     def serves_throughout(self, message):
         return self.subscribed <= message.began and message.ended <= min(self.draining, self.killed)
@@ -44,6 +58,7 @@ class Message:
     kind: str
     to: str
     timeout: float
+    chunks: int
     began: float
     end: dict = dataclasses.field(default_factory=dict)
     result: dict = dataclasses.field(default_factory=dict)
@@ -70,23 +85,29 @@ class Message:
         """The agent of a message by name, and otherwise None."""
         return self.to.rpartition("/")[2] if "/" in self.to else None
 
+    @property
+    def handler(self):
+        """The capability, or None for the default handler, which takes one message at a time."""
+        return None if self.is_record or self.addressee else self.to[1:]
+
+    def is_for(self, process):
+        if self.is_record:
+            return self.to in process.topics
+        if self.addressee:
+            return process.agent == self.addressee
+        if self.to.startswith("@only-"):
+            return process.agent == self.to.removeprefix("@only-")
+        return process.agent != "sink" and (process is not self.sender or self.kind == "job")
+
     def ran_at(self, process):
         return any(run["process"] == process.name for run in self.runs)
-
-
-@dataclasses.dataclass
-class Fault:
-    name: str
-    target: str
-    is_planned: bool
-    began: float
-    ended: float = math.inf
 
 
 class Ledger:
     def __init__(self, rows):
         self.processes, self.messages, self.faults = {}, {}, []
         self.flushes = []  # The records of each flush.
+        self.overflows = []
         self._queued = collections.defaultdict(list)
         for row in rows:
             self._add(row)
@@ -114,7 +135,7 @@ class Ledger:
                 process.warnings.append(row)
             case "began":
                 message = Message(row["call"], len(self.messages), process, row["kind"], row["to"], row["timeout"],
-                                  time)
+                                  row.get("chunks", 0), time)
                 self.messages[message.id] = message
                 if message.kind == "enqueue":
                     self._queued[process].append(message)
@@ -125,30 +146,47 @@ class Ledger:
                 for queued in self.flushes[-1]:
                     queued.end = row
             case "handled":
-                if message.is_record and message.is_for_all and not message.ran_at(process):
-                    process.feeds[message.sender].append((message, time))
+                run = Run(message, time, time + row.get("seconds", 0))
+                process.runs[message.handler].append(run)
+                if message.is_record and not message.ran_at(process):
+                    process.feeds[message.sender].append(run)
+                if message.sender.is_client and message.kind != "job" and \
+                        row.get("sender", message.sender.id) != message.sender.id:
+                    message.sender.stand_in_calls.append(message.began)
                 message.runs.append(row)
             case "result":
                 message.result = row
             case "fault":
-                self.faults.append(Fault(row["name"], row["target"], row["planned"], time))
+                self.faults.append(Fault(row["name"], row["target"], row["planned"], time, {*row.get("users", ())}))
             case "repaired":
                 self.faults[-1].ended = time
+                self.faults[-1].users.update(row.get("users", ()))
+            case "overflow":
+                self.overflows.append(time)
             case _:
                 raise ValueError(f"unknown event: {row}")
 
-    def faults_between(self, first, last, *names):
-        return [fault for fault in self.faults
-                if fault.began <= last and first <= fault.ended and (not names or fault.name in names)]
+    def faults_between(self, first, last):
+        return [fault for fault in self.faults if fault.began <= last and first <= fault.ended]
+
+    def faults_on(self, processes, first, last, harm=~Harm(0)):
+        """Returns the faults that can do such harm to one of the processes at some time in this period."""
+        return [fault for fault in self.faults if fault.kind.harm & harm and fault.is_felt_between(first, last) and
+                any(map(fault.touches, processes))]
+
+    def faults_during(self, message, receivers, harm=~Harm(0)):
+        """Returns the faults that can do such harm to the message on its way to one of the receivers."""
+        return self.faults_on([message.sender, *receivers], message.began, message.ended, harm)
+
+    def is_disturbed(self, message, receiver):
+        """Whether anything has happened to either side of the message, even a move."""
+        return bool(self.faults_during(message, [receiver])) or any(
+            process.has_stand_in(message.began, message.ended) for process in (message.sender, receiver))
+
+    def handlers(self, message):
+        return [self.processes[run["process"]] for run in message.runs]
 
     def receivers(self, message):
         """Returns the processes that could have received the message."""
-        def matches(process):
-            if message.is_record:
-                return message.to in process.topics
-            if message.addressee:
-                return process.agent == message.addressee
-            return process is not message.sender and process.agent != "sink"
-
-        return [process for process in self.processes.values() if matches(process) and
+        return [process for process in self.processes.values() if message.is_for(process) and
                 process.started <= message.ended and message.began <= min(process.killed, process.replaced)]

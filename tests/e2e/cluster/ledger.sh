@@ -1,11 +1,12 @@
 # shellcheck shell=bash
-# Functions for scenarios that check the delivery guarantees with a ledger. The site has three routers, one of them
-# behind a slow link, two gateways and a jobs daemon. Three direct agents and two gateway clients exchange every kind of
-# message, and the agent "sink" is a slow subscriber. SEED chooses the traffic, and SEAL the tenant's encryption.
+# Functions for scenarios that check the delivery guarantees with a ledger. The site has three routers, two gateways
+# and a jobs daemon. The paths between the routers have a rate limit and reorder frames, and those to r3 are also long
+# and duplicate frames. Three direct agents and two gateway clients exchange every kind of message, and the agent "sink"
+# is a slow subscriber. SEED chooses the traffic, and SEAL the tenant's encryption.
 #
 #   start_ledger_site 3                     # half of the calls have this timeout, in seconds
 #   surge                                   # builds up backlogs
-#   record_fault pause g1 false COMMAND...  # runs the command as a fault that is not planned
+#   record_fault crash r1 false COMMAND...  # runs the command as a fault of ledger_faults.py that is not planned
 #   check_ledger
 
 sdk=$("$(dirname "${BASH_SOURCE[0]}")/../../../scripts/npm-modules" --sdk) # before the scenario loses its network
@@ -49,7 +50,8 @@ capabilities:
   - {address: least, policy: least}
   - {address: hash, policy: hash}
   - {address: range, policy: range}"
-  slow_trunk 3 80
+  slow_trunk 2 0 --mbit 50 --reorder 2
+  slow_trunk 3 80 --mbit 10 --reorder 2 --duplicate 2
   for n in 1 2; do start_site_gateway $n; done
   if has_jobs; then start_jobs jobs r1; fi
   cd "$work" || return
@@ -70,12 +72,22 @@ capabilities:
 # record EVENT [JSON MEMBERS]
 record() { echo "{\"event\": \"$1\", \"time\": ${EPOCHREALTIME/,/.}${2:+, $2}}" >>ledger; }
 
+# users_of TARGET: prints a JSON member that lists the agents at the target's routers. Gateway gN uses router rN.
+users_of() {
+  local n users=
+  for n in "${site_routers[@]}"; do
+    [[ $1 != *[rg]$n* ]] || users+=$(ask_of "r$n" agent list |
+      sed -n '/standby/{/in use/!d}; s|.*e2e/test/ledger/\([a-z]*\).*|"\1",|p' | sort -u | tr -d '\n')
+  done
+  echo "\"users\": [${users%,}]"
+}
+
 # record_fault NAME TARGET IS-PLANNED COMMAND...
 record_fault() {
   note "$(date -u +%T) $1 $2"
-  record fault "\"name\": \"$1\", \"target\": \"$2\", \"planned\": $3"
+  record fault "\"name\": \"$1\", \"target\": \"$2\", \"planned\": $3, $(users_of "$2")"
   "${@:4}" || bail "$1 $2 has failed"
-  record repaired
+  record repaired "$(users_of "$2")"
 }
 
 signal_replicas() {
@@ -109,6 +121,7 @@ check_ledger() {
   done
   if has_jobs; then check "all jobs have ended" wait_for has_no_open_jobs; fi
   rest_ms 5000 # The library delays a warning for up to this time.
+  sed -n 's/^overflow \(.*\)/{"event": "overflow", "time": \1}/p' slow?.log >>ledger
   /usr/bin/python3 "$ledger_tools/check_ledger.py" ledger "$site_seal" >violations 2>&1 || status=$?
   is "all guarantees hold" $status 0
   note "$(<violations)"

@@ -28,16 +28,19 @@ function describe(error) {
 async function handle(message) {
   const body = message.json();
   if (!body.call) return `e2e/test/ledger/${name}`;
-  record('handled', {call: body.call, encrypted: !!message.caller, intact: body.data === 'x'.repeat(body.size)});
-  if (body.seconds && now() < body.slow_until) await sleep(body.seconds * 1000);
+  const seconds = now() < body.slow_until ? body.seconds : 0;
+  const intact = body.data === 'x'.repeat(body.size);
+  record('handled', {call: body.call, encrypted: !!message.caller, intact, seconds, sender: message.sender});
+  if (seconds) await sleep(seconds * 1000);
   return body.call;
 }
 
 async function* handleStream(message) {
   await handle(message);
-  for (const chunk of '1234') {
-    yield chunk;
-    await sleep(100);
+  const {chunks} = message.json();
+  for (let number = 1; number <= chunks; number++) {
+    yield String(number);
+    await sleep(plan.chunk_interval_s * 1000);
   }
 }
 
@@ -67,7 +70,7 @@ async function serve() {
 
 function track(promises, promise) {
   promises.add(promise);
-  promise.then(() => promises.delete(promise));
+  return promise.then(() => promises.delete(promise));
 }
 
 function start(step) {
@@ -75,10 +78,18 @@ function start(step) {
   else if (batches.push(step) === 1) track(calls, enqueueBatches());
 }
 
-function begin({kind, to, timeout, size, seconds}) {
+// The flows of a gateway client contain no queued records.
+async function runFlow(flow) {
+  while (!ending) {
+    await Promise.all(Array.from({length: flow.at_once}, () => track(calls, call(flow.step))));
+    await sleep(flow.pause * 1000);
+  }
+}
+
+function begin({kind, to, timeout, size, seconds, chunks}) {
   const call = `${processName}-${nextNumber++}`;
-  record('began', {call, kind, to, timeout});
-  return {call, size, data: 'x'.repeat(size), seconds, slow_until: now() + plan.backlog_s};
+  record('began', {call, kind, to, timeout, chunks});
+  return {call, size, data: 'x'.repeat(size), seconds, chunks, slow_until: now() + plan.backlog_s};
 }
 
 // Queues nothing during a flush, so that each count belongs to known records.
@@ -116,7 +127,8 @@ async function perform({kind, to, timeout, conversation}, body, outcome) {
   } else if (kind === 'stream' || kind === 'broadcast') {
     for await (const reply of agent.stream(to, body, {timeoutMs})) outcome.replies.push(reply.text);
   } else {
-    const reply = await agent.request(to, body, {timeoutMs, conversation, repeatable: kind === 'repeatable'});
+    const options = {timeoutMs, conversation, repeatable: kind === 'repeatable', eager: kind === 'eager'};
+    const reply = await agent.request(to, body, options);
     outcome.replies.push(reply.text);
   }
 }
@@ -151,6 +163,7 @@ process.on('SIGUSR2', () => plan.surge.forEach(start));
 for (const signal of ['SIGUSR1', 'SIGTERM']) process.on(signal, () => ending = signal);
 await serve();
 while (!existsSync('go')) await sleep(100);
+plan.flows.forEach(runFlow);
 for (let n = 0; !ending; n++) {
   const step = plan.steady[n % plan.steady.length];
   if (step.kind !== 'enqueue' || batches.length === 0) start(step);

@@ -40,18 +40,19 @@ async def handle(message):
     body = message.json()
     if "call" not in body:
         return f"e2e/test/ledger/{NAME}"
+    seconds = body["seconds"] if time.time() < body["slow_until"] else 0
     record("handled", call=body["call"], encrypted=message.caller is not None,
-           intact=body["data"] == "x" * body["size"])
-    if body["seconds"] and time.time() < body["slow_until"]:
-        await asyncio.sleep(body["seconds"])
+           intact=body["data"] == "x" * body["size"], seconds=seconds, sender=message.sender)
+    if seconds:
+        await asyncio.sleep(seconds)
     return body["call"]
 
 
 async def handle_stream(message):
     await handle(message)
-    for chunk in "1234":
-        yield chunk
-        await asyncio.sleep(0.1)
+    for number in range(message.json()["chunks"]):
+        yield str(number + 1)
+        await asyncio.sleep(PLAN["chunk_interval_s"])
 
 
 async def persist(function, *arguments, **options):
@@ -92,14 +93,23 @@ class Traffic:
         task = asyncio.create_task(work)
         tasks.add(task)
         task.add_done_callback(tasks.discard)
+        return task
 
     def start(self, steps):
-        for step in steps:
-            self.spawn(self.calls, self.enqueue(step) if step["kind"] == "enqueue" else self.call(step))
+        return [self.spawn(self.calls, self.enqueue(step) if step["kind"] == "enqueue" else self.call(step))
+                for step in steps]
 
     async def run(self):
         while not os.path.exists("go"):
             await asyncio.sleep(0.1)
+        await asyncio.gather(self.run_steady(), *map(self.run_flow, PLAN["flows"]))
+
+    async def run_flow(self, flow):
+        while True:
+            await asyncio.wait(self.start([flow["step"]] * flow["at_once"]))
+            await asyncio.sleep(flow["pause"])
+
+    async def run_steady(self):
         for step in itertools.cycle(PLAN["steady"]):
             if step["kind"] != "enqueue" or not self.flushing.locked():
                 self.start([step])
@@ -107,9 +117,9 @@ class Traffic:
 
     def begin(self, step):
         call = f"{PROCESS}-{next(self.numbers)}"
-        record("began", call=call, kind=step["kind"], to=step["to"], timeout=step["timeout"])
+        record("began", call=call, kind=step["kind"], to=step["to"], timeout=step["timeout"], chunks=step["chunks"])
         return {"call": call, "size": step["size"], "data": "x" * step["size"], "seconds": step["seconds"],
-                "slow_until": time.time() + PLAN["backlog_s"]}
+                "chunks": step["chunks"], "slow_until": time.time() + PLAN["backlog_s"]}
 
     async def enqueue(self, step):
         """Queues nothing during a flush, so that each count belongs to known records."""
@@ -143,7 +153,8 @@ class Traffic:
             async for reply in agent.stream(to, body, timeout):
                 outcome["replies"].append(reply.text)
         else:
-            reply = await agent.request(to, body, timeout, conversation=key, repeatable=kind == "repeatable")
+            reply = await agent.request(to, body, timeout, conversation=key, repeatable=kind == "repeatable",
+                                        eager=kind == "eager")
             outcome["replies"].append(reply.text)
 
     async def await_result(self, job, call):

@@ -78,12 +78,12 @@ start_site_gateway() {
   run_gateway "g$1"
 }
 
-# slow_trunk N MILLISECONDS: adds this round-trip time between router N and the others.
+# slow_trunk N MILLISECONDS [OPTION OF slow_link.py]...: adds this round-trip time between router N and the others.
 slow_trunk() {
   ip -n switch link add "far$1" up type veth peer name "near$1"
   ip -n switch link set dev "near$1" up master core
   ip -n switch link set dev "core$1" nomaster
-  start_in switch "slow$1" /usr/bin/python3 "$source_root/tests/e2e/cluster/slow_link.py" "core$1" "far$1" "$2"
+  start_in switch "slow$1" /usr/bin/python3 "$source_root/tests/e2e/cluster/slow_link.py" "core$1" "far$1" "${@:2}"
   wait_for logged "slow$1" ready
 }
 

@@ -15,8 +15,9 @@ from ledger import Ledger  # noqa: E402
 SENDER, DIRECT, CLIENT = "a.1", "b.2", "node.3"
 BOTH = [DIRECT, CLIENT]
 TO_DIRECT, TO_CLIENT = "e2e/test/ledger/b", "e2e/test/ledger/node"
-UNHANDLED, UNTOLD, LOST = "confirmed, but not handled", "lost, and nobody was told", "lost in planned operations"
-REPEATED = "handled too often"
+UNHANDLED, UNTOLD = "confirmed, but not handled", "lost without both a fault and a report"
+LOST = "lost in planned operations"
+REPEATED, FAILED = "handled too often", "failed without a fault that explains it"
 
 
 def error(delivered="unknown", reason="lost contact", retryable=False):
@@ -41,20 +42,21 @@ class LedgerTest(unittest.TestCase):
         self.add("started", process, client=process == CLIENT)
         self.add("subscribed", process, id=process.partition(".")[0], topics=topics)
 
-    def fault(self, name, target="all"):
-        self.add("fault", name=name, target=target, planned=self.is_planned)
+    def fault(self, name, target="all", users=(), seconds=0):
+        self.add("fault", name=name, target=target, planned=self.is_planned, users=users)
+        self.now += seconds
         self.add("repaired")
 
     def warn(self, process, text="messages may have been lost"):
         self.add("warning", process, text=text)
 
-    def handle(self, call, processes, intact=True, encrypted=True):
+    def handle(self, call, processes, intact=True, encrypted=True, **fields):
         for process in processes:
-            self.add("handled", process, call=call, intact=intact, encrypted=encrypted)
+            self.add("handled", process, call=call, intact=intact, encrypted=encrypted, **fields)
 
-    def begin(self, kind, to, handlers=(), sender=SENDER):
+    def begin(self, kind, to, handlers=(), sender=SENDER, timeout=40):
         call = f"call-{len(self.rows)}"
-        self.add("began", sender, call=call, kind=kind, to=to, timeout=40)
+        self.add("began", sender, call=call, kind=kind, to=to, timeout=timeout, chunks=4)
         self.handle(call, handlers)
         return call
 
@@ -117,8 +119,7 @@ class ConfirmedMessages(LedgerTest):
 
     def test_a_client_must_be_told_that_its_gateway_was_killed(self):
         self.call("send", TO_CLIENT)
-        self.now += 3
-        self.fault("kill_gateway")
+        self.fault("kill_gateway", "g1", ["node"])
         self.expect(UNHANDLED)
         self.warn(CLIENT)
         self.expect()
@@ -133,6 +134,12 @@ class ConfirmedMessages(LedgerTest):
 
 
 class ReportedLosses(LedgerTest):
+    """A fault can explain each of these losses, but someone must still be told."""
+
+    def setUp(self):
+        super().setUp()
+        self.fault("loss")
+
     def test_a_record_for_nobody_is_lost(self):
         self.publish([])
         self.publish([], to="group")
@@ -158,16 +165,16 @@ class ReportedLosses(LedgerTest):
 
     def test_the_count_of_the_same_flush_must_cover_the_gap(self):
         self.enqueue(2, [], 4)
-        self.enqueue(1, BOTH, 100)
+        self.enqueue(1, BOTH, 2)
         self.expect()
         self.enqueue(2, [], 3)
-        self.expect(*[UNTOLD] * 4)
+        self.expect(UNTOLD)
 
     def test_a_client_may_count_each_record_once(self):
         self.enqueue(2, [], 2, CLIENT)
         self.expect()
         self.enqueue(2, [CLIENT], 1, CLIENT)
-        self.expect(UNTOLD, UNTOLD)
+        self.expect(UNTOLD)
 
     def test_a_warning_must_be_about_loss_at_that_receiver(self):
         self.publish([CLIENT])
@@ -188,16 +195,17 @@ class ReportedLosses(LedgerTest):
 
     def test_a_warning_does_not_explain_an_endless_gap(self):
         self.warn(DIRECT)
-        for _ in range(2):
-            self.now += 20
-            self.publish([CLIENT])
+        self.publish([CLIENT])
+        self.now += 20
+        self.publish([CLIENT])
         self.expect(UNTOLD)
 
     def test_a_publisher_is_warned_only_of_recent_records(self):
         self.enqueue(1, [CLIENT], 0)
         self.now += 7
+        self.fault("loss")
         self.enqueue(5, [CLIENT], 0)
-        self.warn(SENDER, "queued records that may have missed subscribers because a control plane did not answer: 5")
+        self.warn(SENDER, "queued records that may have missed subscribers because a control plane did not answer: 9")
         self.enqueue(1, [CLIENT], 0)
         self.expect(UNTOLD, UNTOLD)
 
@@ -211,7 +219,7 @@ class PlannedOperations(LedgerTest):
         self.enqueue(1, [DIRECT], 1)
         self.call("send", TO_CLIENT)
         self.warn(CLIENT)
-        self.expect(*[LOST] * 4)
+        self.expect("failed in planned operations", LOST, LOST, LOST, "counted as failed in planned operations", LOST)
 
     def test_a_draining_agent_owes_only_what_it_has_confirmed(self):
         self.add("draining", DIRECT)
@@ -241,13 +249,17 @@ class PlannedOperations(LedgerTest):
     def test_even_unconfirmed_records_stay_in_order(self):
         for call in reversed(self.enqueue(2, [CLIENT], 2, CLIENT)):
             self.handle(call, [DIRECT])
-        self.expect("out of order")
+        self.expect("out of order", "counted as failed in planned operations")
 
 
 class AllMessages(LedgerTest):
+    def setUp(self):
+        super().setUp()
+        self.fault("loss")
+
     def test_the_number_of_runs_is_limited(self):
         self.start("c.4", [])
-        for call, process in [(self.call("request", TO_DIRECT, [DIRECT]), "c.4"),
+        for call, process in [(self.call("request", "@turn", [DIRECT]), "c.4"),
                               (self.call("repeatable", "@turn", BOTH), "c.4"),
                               (self.call("broadcast", "*turn", BOTH), CLIENT),
                               (self.call("post", TO_CLIENT, [CLIENT]), CLIENT),
@@ -258,11 +270,11 @@ class AllMessages(LedgerTest):
             self.expect(REPEATED, seal="off")
             self.rows.pop()
 
-    def test_records_stay_in_order_unless_a_client_has_given_them_up(self):
+    def test_records_stay_in_order_even_if_a_flush_has_counted_them(self):
         for sender, count in (CLIENT, 2), (CLIENT, 0), (SENDER, 2):
             for call in reversed(self.enqueue(2, [CLIENT], count, sender)):
                 self.handle(call, [DIRECT])
-        self.expect("out of order", "out of order")
+        self.expect(*["out of order"] * 3)
 
     def test_payloads_are_intact_and_encrypted(self):
         self.handle(self.call("send", "@turn"), [DIRECT], intact=False, encrypted=False)

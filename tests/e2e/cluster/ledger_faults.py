@@ -1,0 +1,95 @@
+"""The scope of each fault in a ledger: which part it hits, which agents use it, what it can do to them, and when.
+
+A rule may excuse something only by a fault whose scope covers it. Ledger.faults_on() finds such faults.
+"""
+import collections
+import dataclasses
+import enum
+import math
+
+JOBS_AGENT = "job"  # The name under which the routers list the agents of the jobs daemon.
+
+
+class Part(enum.Enum):
+    ROUTER = enum.auto()  # The users of the routers in the target.
+    GATEWAY = enum.auto()  # The clients among those users.
+    NETWORK = enum.auto()  # All agents.
+    CONNECTIONS = enum.auto()  # All clients.
+    AGENT = enum.auto()  # The target.
+    JOBS = enum.auto()  # The jobs daemon.
+
+
+class Harm(enum.Flag):
+    MOVES = enum.auto()  # The agents move, or leave gracefully. This can lose posts and broadcasts.
+    SILENCES = enum.auto()  # A router does not answer publishers, and its agents may fail over.
+    STALLS = enum.auto()  # The agents cannot be reached. Their calls may fail, and their subscriptions may lapse.
+    DISCONNECTS = enum.auto()  # Connections to a gateway break, with the messages that are in transit.
+    SUSPENDS = enum.auto()  # The agents do not run, so even their timers are late.
+
+
+# `recovery_s` is the time after the repair in which the harm may continue.
+Kind = collections.namedtuple("Kind", "part harm recovery_s")
+
+MOVE_S = 5  # Both routers serve a moving agent for up to 4 s.
+RETRY_S = 5  # An agent notices within 4 s that its router has changed.
+RECONNECT_S = 10  # The longest backoff of a client.
+REPLICATION_S = 10  # A connection between routers that has lost packets resumes or is replaced within this time.
+
+ROUTER_OUTAGE = Kind(Part.ROUTER, Harm.MOVES | Harm.SILENCES | Harm.STALLS, REPLICATION_S)
+CONTROL_PLANE_OUTAGE = Kind(Part.ROUTER, Harm.MOVES | Harm.SILENCES, RETRY_S)
+AGENT_PAUSE = Kind(Part.AGENT, Harm.STALLS | Harm.SUSPENDS, RETRY_S)
+KINDS = {
+    **dict.fromkeys(["crash", "kill_dataplane", "pause_router", "isolate", "one_way", "cut_lan"], ROUTER_OUTAGE),
+    **dict.fromkeys(["kill_controlplane", "pause_controlplane"], CONTROL_PLANE_OUTAGE),
+    **dict.fromkeys(["pause_agent", "expire_agent"], AGENT_PAUSE),
+    "reboot": Kind(Part.ROUTER, Harm.MOVES, MOVE_S),
+    "await_failback": Kind(Part.AGENT, Harm.MOVES, MOVE_S),
+    "loss": Kind(Part.NETWORK, ROUTER_OUTAGE.harm, REPLICATION_S),
+    "kill_gateway": Kind(Part.GATEWAY, Harm.STALLS | Harm.DISCONNECTS, RECONNECT_S),
+    "pause_gateway": Kind(Part.GATEWAY, Harm.STALLS, RETRY_S),
+    "restart_gateway": Kind(Part.GATEWAY, Harm.MOVES, MOVE_S),
+    "reset_clients": Kind(Part.CONNECTIONS, Harm.STALLS | Harm.DISCONNECTS, RETRY_S),
+    "kill_agent": Kind(Part.AGENT, Harm.STALLS, RETRY_S),
+    "restart_agent": Kind(Part.AGENT, Harm.MOVES, MOVE_S),
+    "kill_jobs": Kind(Part.JOBS, Harm.STALLS, RETRY_S),
+}
+
+
+@dataclasses.dataclass
+class Fault:
+    name: str
+    target: str
+    is_planned: bool
+    began: float
+    users: set
+    ended: float = math.inf
+
+    @property
+    def kind(self):
+        return KINDS[self.name]
+
+    @property
+    def recovered(self):
+        return self.ended + self.kind.recovery_s
+
+    @property
+    def touches_jobs(self):
+        return self.kind.part in (Part.JOBS, Part.NETWORK) or self.kind.part == Part.ROUTER and JOBS_AGENT in self.users
+
+    def is_felt_between(self, first, last):
+        return self.began <= last and first <= self.recovered
+
+    def touches(self, process):
+        match self.kind.part:
+            case Part.ROUTER:
+                return process.agent in self.users
+            case Part.GATEWAY:
+                return process.is_client and process.agent in self.users
+            case Part.CONNECTIONS:
+                return process.is_client
+            case Part.AGENT:
+                return process.agent in self.target.split()
+        return self.kind.part == Part.NETWORK
+
+    def silences(self, router):
+        return Harm.SILENCES in self.kind.harm and (self.kind.part == Part.NETWORK or router in self.target.split())
