@@ -8,6 +8,27 @@
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
+namespace {
+
+// Returns whether `fits` holds for an item in the comma-separated headers with this name.
+bool has_item(const HttpRequest& request, std::string_view name, const auto& fits) noexcept {
+  for (const auto& [its_name, value] : request.headers) {
+    for (std::string_view rest = its_name == name ? value : std::string_view(); !rest.empty();)
+      if (fits(cut(rest, ','))) return true;
+  }
+  return false;
+}
+
+bool has_zero_weight(std::string_view item) noexcept {
+  for (cut(item, ';'); !item.empty();) {
+    std::string_view value = trimmed(cut(item, ';'));
+    if (equal_ignoring_case(cut(value, '='), "q"))
+      return value.starts_with('0') && value.find_first_not_of("0.") == std::string_view::npos;
+  }
+  return false;
+}
+
+}  // namespace
 
 std::pair<std::string_view, std::string_view> parts_of_url(std::string_view url) noexcept {
   url.remove_prefix(url.find("//") + 2);
@@ -35,11 +56,19 @@ std::size_t HttpRequest::count(std::string_view name) const noexcept {
 }
 
 bool HttpRequest::lists(std::string_view name, std::string_view item) const noexcept {
-  for (const auto& [its_name, value] : headers) {
-    for (std::string_view rest = its_name == name ? value : std::string_view(); !rest.empty();)
-      if (is_of_type(cut(rest, ','), item)) return true;
-  }
-  return false;
+  return has_item(*this, name, [&](std::string_view one) { return is_of_type(one, item); });
+}
+
+bool HttpRequest::accepts(std::string_view type) const noexcept {
+  return has_item(*this, "accept", [&](std::string_view one) {
+    return is_of_type(one, type) && !has_zero_weight(one);
+  });
+}
+
+bool HttpRequest::accepts_only(std::string_view type) const noexcept {
+  return accepts(type) && !has_item(*this, "accept", [&](std::string_view one) {
+           return !is_of_type(one, type) && !has_zero_weight(one);
+         });
 }
 
 std::optional<std::string> HttpRequest::parameter(std::string_view name) const {

@@ -27,8 +27,12 @@ struct HttpRequest {
   // Returns whether a header with this name has the item in its comma-separated list. The item's
   // case and parameters are ignored.
   bool lists(std::string_view name, std::string_view item) const noexcept;
-  // Returns whether the Accept header names this media type explicitly. Wildcards do not count.
-  bool accepts(std::string_view type) const noexcept { return lists("accept", type); }
+  // Returns whether the Accept header names this media type explicitly. Wildcards do not count,
+  // and the weight q=0 refuses a type (RFC 9110, 12.4.2).
+  bool accepts(std::string_view type) const noexcept;
+  // Returns whether the Accept header names this type, and no other type or wildcard that it
+  // accepts.
+  bool accepts_only(std::string_view type) const noexcept;
   // Returns a decoded query parameter. Invalid percent escapes stay as they are.
   std::optional<std::string> parameter(std::string_view name) const;
   // Searches only the first and last 512 bytes of the body. In JSON-RPC, only `params` is long, so

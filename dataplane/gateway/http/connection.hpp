@@ -186,6 +186,7 @@ class Connection final : private Exchange,
   void refuse(Refusal refusal, std::string detail) { fail(refused(refusal, std::move(detail))); }
   // Writes the status line and the headers, but neither the length nor the final empty line.
   void write_head(unsigned status, std::string_view type, Headers headers);
+  void write_content(std::string_view bytes);
   void write_whole(unsigned status, std::string_view type, std::string_view body, Headers headers);
   void write_chunk(std::string_view bytes);
   // Fails the response and returns false if buffering a large output would exceed a memory limit.

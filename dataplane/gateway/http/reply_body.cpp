@@ -164,9 +164,8 @@ std::unique_ptr<ReplyBody> choose(Exchange& exchange, const Part& first, bool is
     return std::make_unique<NdjsonBody>(exchange, first);
   const bool expects_json = is_of_type(request.header("content-type").value_or(""), kJson);
   // The start of a live stream cannot prove its type, so a client that accepts only JSON decides.
-  const std::string_view accept = request.header("accept").value_or("");
-  const bool is_declared = expects_json && !first.is_last && !is_stored && !accept.contains(',') &&
-                           request.accepts(kJson);
+  const bool is_declared =
+      expects_json && !first.is_last && !is_stored && request.accepts_only(kJson);
   const std::string_view type = is_declared ? kJson : kBytes;
   if (expects_json && !first.is_last && starts_container(first.data) && !request.accepts(kBytes))
     return std::make_unique<JsonStreamBody>(exchange, first, type);

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <array>
 #include <ctime>
-#include <iterator>
 
 #include "dataplane/gateway/agents/agent.hpp"
 #include "dataplane/gateway/http/connection.hpp"
@@ -144,13 +143,19 @@ void Connection::write_head(unsigned status, std::string_view type, Headers head
     append_header(output_, "Connection", keeps_alive_ ? "keep-alive" : "close");
 }
 
+// A response to HEAD ends with its head, and has neither chunks nor their framing (RFC
+// 9110, 9.3.2).
+void Connection::write_content(std::string_view bytes) {
+  if (request_.method != "HEAD") output_ += bytes;
+}
+
 void Connection::write_whole(unsigned status, std::string_view type, std::string_view body,
                              Headers headers) {
   output_.reserve(output_.size() + body.size() + 256);
   write_head(status, type, headers);
   if (status != 204) append_header(output_, "Content-Length", std::to_string(body.size()));
   output_ += "\r\n";
-  if (request_.method != "HEAD") output_ += body;
+  write_content(body);
   if (record_) record_->out_bytes = body.size();
   if (record_ && status == 202) record_->end("ok", SLUICE_MAYBE_DELIVERED);
   finish();
@@ -210,10 +215,10 @@ void Connection::begin_events(Headers headers) {
 }
 
 void Connection::write_chunk(std::string_view bytes) {
-  if (is_http11_) fmt::format_to(std::back_inserter(output_), "{:x}\r\n", bytes.size());
-  output_ += bytes;
+  if (is_http11_) write_content(fmt::format("{:x}\r\n", bytes.size()));
+  write_content(bytes);
   if (record_) record_->out_bytes += bytes.size();
-  if (is_http11_) output_ += "\r\n";
+  if (is_http11_) write_content("\r\n");
   if (stream_ == Stream::kEvents) timer_.after(kCommentNs);
   wrote();
 }
@@ -231,7 +236,7 @@ void Connection::event(std::string_view name, std::string_view data, std::string
 
 void Connection::end() {
   if (!is_answering() || stream_ == Stream::kNone) return;
-  if (is_http11_) output_ += "0\r\n\r\n";
+  if (is_http11_) write_content("0\r\n\r\n");
   has_ended_stream_ = ends_by_closing_;
   finish();
 }

@@ -114,6 +114,21 @@ TEST_F(JobRoutes, AResultHasTheFormatsOfAStreamedReply) {
   EXPECT_EQ(result("application/json, text/event-stream", "&chunks=1,2\n[1]").body, "[1]");
 }
 
+TEST_F(JobRoutes, AWeightOfZeroRefusesAFormat) {
+  const auto result = [&](const char* accept) -> const scripted::Client& {
+    const auto& client = send({"GET", kPath + "/result", "chunks=1", {{"accept", accept}}});
+    answer("state=done&chunks=3,3\n[1][2]");
+    return client;
+  };
+  for (const char* accept : {"text/event-stream;q=0", "text/event-stream; a=b ; Q=0.000 , */*"})
+    EXPECT_EQ(result(accept).body, "[1][2]") << accept;
+  for (const char* accept : {"text/event-stream;q=0.001", "text/event-stream;aq=0, a/b;q=0"})
+    EXPECT_EQ(result(accept).events.size(), 2U) << accept;
+  EXPECT_EQ(result("text/event-stream;q=0, application/x-ndjson").body, "[1]\n[2]\n");
+  EXPECT_TRUE((HttpRequest{.headers = {{"accept", "a/b, */*;q=0"}}}.accepts_only("a/b")));
+  EXPECT_FALSE((HttpRequest{.headers = {{"accept", "a/b, */*;q=0.1"}}}.accepts_only("a/b")));
+}
+
 TEST_F(JobRoutes, BadRequestsReachNoDaemon) {
   for (const std::string& path :
        std::vector<std::string>{"/jobs/", "/jobs/x", kPath + "/delete", kPath + "/x/retry"})
