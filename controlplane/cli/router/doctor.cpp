@@ -62,6 +62,7 @@ Findings check_host(config::Config config, const Host& host) {
   append(found, check_cards(config, host));
   append(found, check_access(config));
   append(found, check_clock(config, host, clock_is_synchronised()));
+  append(found, check_clock_at_boot(config, host));
   append(found, check_disk(config, write_time(config.store.directory, kDiskTakes)));
   return found;
 }

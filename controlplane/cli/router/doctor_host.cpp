@@ -253,6 +253,27 @@ Findings check_clock(const config::Config& config, const Host& host, bool synchr
            installed ? "timedatectl set-ntp true" : "apt install chrony"}};
 }
 
+Findings check_clock_at_boot(const config::Config& config, const Host& host) {
+  const auto is_enabled = [&](std::string_view service) {
+    constexpr std::array kTargets{"multi-user", "sysinit", "time-sync"};
+    return std::ranges::any_of(kTargets, [&](const char* target) {
+      return host.exists(
+          fmt::format("/etc/systemd/system/{}.target.wants/{}.service", target, service));
+    });
+  };
+  constexpr std::array kWaiters{"systemd-time-wait-sync", "chrony-wait", "ntpsec-wait"};
+  if (std::ranges::none_of(config.tenants, &config::Tenant::jobs) || !is_enabled("sluice-jobs") ||
+      std::ranges::any_of(kWaiters, is_enabled))
+    return {};
+  const char* waiter = host.exists("/usr/sbin/chronyd")   ? "chrony-wait"
+                       : host.exists("/usr/sbin/ntpwait") ? "ntpsec-wait"
+                                                          : "systemd-time-wait-sync";
+  return {{Severity::kNote, "clock",
+           "sluice-jobs does not wait for the clock at boot, so a wrong clock can run delayed jobs "
+           "early and delete results",
+           fmt::format("systemctl enable {}", waiter)}};
+}
+
 Findings check_disk(const config::Config& config, std::optional<nanoseconds> time) {
   constexpr auto kSlow = std::chrono::milliseconds(50);
   const auto& store = config.store;

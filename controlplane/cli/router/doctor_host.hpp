@@ -34,6 +34,8 @@ Findings check_cards(const config::Config& config, const Host& host);
 // Checks whether this machine's clock is synchronised. This matters only if the router reaches
 // other machines, whose clocks must agree with this one; otherwise, returns no findings.
 Findings check_clock(const config::Config& config, const Host& host, bool synchronised);
+// Recommends a service that holds back time-sync.target, if systemd starts sluice-jobs at boot.
+Findings check_clock_at_boot(const config::Config& config, const Host& host);
 // `time`: see write_time().
 Findings check_disk(const config::Config& config, std::optional<std::chrono::nanoseconds> time);
 // Drop-ins that the dataplane's unit lacks or does not need; nothing if no unit runs this router.

@@ -143,6 +143,27 @@ TEST_F(DoctorHost, ClockMattersOnlyWithOtherMachines) {
   EXPECT_FALSE(is_wrong(check_clock(config_, host(), true)));
 }
 
+TEST_F(DoctorHost, JobsShouldWaitForTheClockAtBoot) {
+  put("/etc/systemd/system/multi-user.target.wants/sluice-jobs.service", "");
+  EXPECT_TRUE(check_clock_at_boot(config_, host()).empty());
+  config_.tenants.emplace_back().jobs = true;
+  EXPECT_TRUE(check_clock_at_boot(config_, Host(root_ + "/without-daemon")).empty());
+  const auto remedy = [&] { return check_clock_at_boot(config_, host()).at(0).remedy; };
+  EXPECT_EQ(remedy(), "systemctl enable systemd-time-wait-sync");
+  put("/usr/sbin/ntpwait", "");
+  EXPECT_EQ(remedy(), "systemctl enable ntpsec-wait");
+  put("/usr/sbin/chronyd", "");
+  EXPECT_EQ(remedy(), "systemctl enable chrony-wait");
+  EXPECT_FALSE(is_wrong(check_clock_at_boot(config_, host())));
+  for (const std::string link : {"sysinit.target.wants/systemd-time-wait-sync.service",
+                                 "multi-user.target.wants/chrony-wait.service",
+                                 "time-sync.target.wants/ntpsec-wait.service"}) {
+    put("/etc/systemd/system/" + link, "");
+    EXPECT_TRUE(check_clock_at_boot(config_, host()).empty()) << link;
+    std::filesystem::remove(root_ + "/etc/systemd/system/" + link);
+  }
+}
+
 TEST_F(DoctorHost, SlowDisksMatterOnlyIfAgentsWaitForThem) {
   EXPECT_FALSE(is_wrong(check_disk(config_, 10ms)));
   EXPECT_TRUE(is_wrong(check_disk(config_, 80ms)));
