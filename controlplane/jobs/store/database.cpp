@@ -15,9 +15,10 @@ namespace sluice::jobs {
 namespace {
 
 // If the condition fails, the term becomes NULL, and its constraint aborts the transaction.
+// Statements find the head by its key, because a long snapshot leaves its table large for good.
 constexpr const char* kFence =
     "UPDATE sluice_head SET term = CASE WHEN term = $1 AND beat = $2 THEN $3 END, "
-    "beat = beat + $7, leader = $4, clock_ms = $5, skew_ms = $6 RETURNING beat";
+    "beat = beat + $7, leader = $4, clock_ms = $5, skew_ms = $6 WHERE one = 1 RETURNING beat";
 
 }  // namespace
 
@@ -63,7 +64,7 @@ Result<Database::Head> Database::read_head() {
   }
   const Sql::Statement select{
       "SELECT version, key_id, database_id, term, beat, leader, clock_ms, skew_ms, restored FROM "
-      "sluice_head"};
+      "sluice_head WHERE one = 1"};
   auto tables = sql_->run({&select, 1}, Sql::kRead);
   if (!tables && tables.error().code() == ErrorCode::kNotFound) tables = create(select);
   if (!tables) return std::unexpected(tables.error());

@@ -2,7 +2,8 @@
 // pooler.
 #include <libpq-fe.h>
 #include <poll.h>
-#include <array>
+#include <algorithm>
+#include <map>
 #include <optional>
 #include <tuple>
 #include <utility>
@@ -52,6 +53,37 @@ bool has_late_at_sign(std::string_view url) {
   return last != std::string_view::npos && url.find_first_of("/@", url.find("//") + 2) != last;
 }
 
+using ConnectionOptions = std::map<std::string, std::string>;  // The keys are libpq's keywords.
+
+std::vector<std::string> items_of(std::string_view list) {
+  std::vector<std::string> items(static_cast<std::size_t>(std::ranges::count(list, ',')) + 1);
+  for (std::string& item : items)
+    item = cut(list, ',');
+  return items;
+}
+
+// Returns the options for each host in the URL. libpq would choose a host by the role that it
+// reports at the start of a connection, which PgBouncer caches across a promotion.
+std::vector<ConnectionOptions> options_by_host(const PQconninfoOption* option) {
+  ConnectionOptions all{{"connect_timeout", "3"},
+                        {"target_session_attrs", "read-write"},
+                        {"application_name", "sluice-jobs"}};
+  for (; option->keyword != nullptr; ++option)
+    if (option->val != nullptr) all[option->keyword] = option->val;
+  // Only libpq knows the hosts of a service file or of the environment.
+  const std::string& names = all["hostaddr"].empty() ? all["host"] : all["hostaddr"];
+  if (names.empty()) return {all};
+  all["target_session_attrs"] = "any";
+  std::vector<ConnectionOptions> hosts(items_of(names).size(), all);
+  for (const char* keyword : {"host", "hostaddr", "port"}) {
+    // One port applies to all hosts, and libpq rejects a list of any other length.
+    const std::vector<std::string> items = items_of(all[keyword]);
+    for (std::size_t i = 0; items.size() == hosts.size() && i < hosts.size(); ++i)
+      hosts[i][keyword] = items[i];
+  }
+  return hosts;
+}
+
 class Postgres final : public Sql {
  public:
   explicit Postgres(PostgresHandle handle) : handle_(std::move(handle)) {}
@@ -61,8 +93,9 @@ class Postgres final : public Sql {
     // The server's default must not weaken durability, and a lock must not pile up connections.
     // The tables grow faster than their statistics, so the planner must always use the indexes.
     const Statement settings{
-        "SELECT set_config('lock_timeout', '4s', true), CASE current_setting('synchronous_commit') "
-        "WHEN 'off' THEN set_config('synchronous_commit', 'on', true) END, "
+        "SELECT set_config('lock_timeout', '4s', true), CASE WHEN "
+        "current_setting('synchronous_commit') IN ('off', 'local') "
+        "THEN set_config('synchronous_commit', 'on', true) END, "
         "set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true)"};
     // abort_stale_writers() does not see a read that the daemon has abandoned, so it must time out.
     const Statement read_settings{
@@ -179,6 +212,31 @@ class Postgres final : public Sql {
   PostgresHandle handle_;
 };
 
+Result<std::unique_ptr<Sql>> connect_for_writing(const ConnectionOptions& options) {
+  std::vector<const char*> names;
+  std::vector<const char*> values;
+  for (const auto& [name, value] : options) {
+    names.push_back(name.c_str());
+    values.push_back(value.c_str());
+  }
+  names.push_back(nullptr);
+  values.push_back(nullptr);
+  PostgresHandle handle(PQconnectdbParams(names.data(), values.data(), 0), PQfinish);
+  if (PQstatus(handle.get()) != CONNECTION_OK || PQsetnonblocking(handle.get(), 1) != 0 ||
+      PQenterPipelineMode(handle.get()) != 1)
+    return fail(ErrorCode::kUnavailable, PQerrorMessage(handle.get()));
+  PQsetNoticeProcessor(handle.get(), [](void*, const char*) {}, nullptr);
+  const std::string server =
+      std::string("the server at \"") + PQhost(handle.get()) + "\", port " + PQport(handle.get());
+  auto sql = std::make_unique<Postgres>(std::move(handle));
+  const Sql::Statement role{"SELECT 1 WHERE current_setting('transaction_read_only') = 'off'"};
+  const auto tables = sql->run({&role, 1}, Sql::kRead);
+  if (!tables)
+    return fail(ErrorCode::kUnavailable, server + " failed: " + tables.error().message());
+  if (tables->front().empty()) return fail(ErrorCode::kUnavailable, server + " is read-only");
+  return sql;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<Sql>> open_postgres(const std::string& url) {
@@ -191,22 +249,17 @@ Result<std::unique_ptr<Sql>> open_postgres(const std::string& url) {
         "jobs.database-file must contain one URL such as postgresql://USER:PASSWORD@HOST/DATABASE, "
         "with special characters percent-encoded");
   }
-  // The URL comes last, so that it can override these defaults.
-  const std::array<const char*, 5> names = {"connect_timeout", "target_session_attrs",
-                                            "application_name", "dbname", nullptr};
-  const std::array<const char*, 5> values = {"3", "read-write", "sluice-jobs", url.c_str(),
-                                             nullptr};
-  PostgresHandle handle(PQconnectdbParams(names.data(), values.data(), 1), PQfinish);
-  if (PQstatus(handle.get()) != CONNECTION_OK || PQsetnonblocking(handle.get(), 1) != 0 ||
-      PQenterPipelineMode(handle.get()) != 1) {
-    return std::unexpected(postgres_error(
-        has_late_at_sign(url)
-            ? "cannot connect, and the cause is hidden because it may contain the password; "
-              "percent-encode the characters '@' and '/' in the URL's password and parameters"
-            : errors_of_hosts(PQerrorMessage(handle.get()))));
+  std::string errors;
+  for (const ConnectionOptions& host : options_by_host(parsed.get())) {
+    auto sql = connect_for_writing(host);
+    if (sql) return sql;
+    errors += sql.error().message() + '\n';
   }
-  PQsetNoticeProcessor(handle.get(), [](void*, const char*) {}, nullptr);
-  return std::make_unique<Postgres>(std::move(handle));
+  return std::unexpected(postgres_error(
+      has_late_at_sign(url)
+          ? "cannot connect, and the cause is hidden because it may contain the password; "
+            "percent-encode the characters '@' and '/' in the URL's password and parameters"
+          : errors_of_hosts(errors)));
 }
 
 }  // namespace sluice::jobs

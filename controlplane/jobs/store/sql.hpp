@@ -50,7 +50,8 @@ class Sql {
 Result<std::unique_ptr<Sql>> open_sqlite(const std::string& path);
 // Writes a consistent copy of a database, which may be in use.
 Status copy_sqlite(const std::string& from, const std::string& to);
-// Fails with kInvalidArgument if the URL is malformed. No error contains a password.
+// Connects to the first of the URL's hosts that accepts writes. Fails with kInvalidArgument if the
+// URL is malformed. No error contains a password.
 Result<std::unique_ptr<Sql>> open_postgres(const std::string& url);
 
 }  // namespace sluice::jobs

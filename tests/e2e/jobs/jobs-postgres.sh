@@ -57,12 +57,40 @@ blocks=$(($(blocks_read) - before))
 dead=$(sql "SELECT pg_relation_size('sluice_jobs') / 8192")
 check "a new job reads $blocks blocks, and not the $dead blocks of dead rows" test "$blocks" -lt $((dead / 2))
 stop snapshot INT
+head_scans() {
+  rest_ms 3000
+  sql "SELECT seq_scan FROM pg_stat_user_tables WHERE relname = 'sluice_head'"
+}
+before=$(head_scans)
+"${submitter[@]}" churn 1
+is "no commit scans the head's table, which the snapshot has bloated" "$(head_scans)" "$before"
 
-start_pgbouncer
+sql "ALTER TABLE sluice_jobs ADD CONSTRAINT durable CHECK (current_setting('synchronous_commit') = 'on') NOT VALID"
+for level in off local; do
+  sql "ALTER SYSTEM SET synchronous_commit = $level" && sql 'SELECT pg_reload_conf()' >"$work/out"
+  wait_for prints "$level" sql 'SHOW synchronous_commit'
+  is "synchronous_commit = $level is raised" "$(result_of "$(job submit @work --data 'echo safe')")" safe
+done
+sql 'ALTER TABLE sluice_jobs DROP CONSTRAINT durable'
+
+# PgBouncer keeps reporting the role that it saw first. Here, that is wrong for both hosts of the URL.
 stop j
-sed -i 's|/jobs$|:6432/jobs|' "$work/database"
+start_pgbouncer 6433 demoted
+start_pgbouncer
+through() { "$postgres_bin/psql" -XAtq "postgresql://jobs@127.0.0.1:$1/jobs" -c 'SHOW transaction_read_only'; }
+sql 'CREATE USER demoted IN ROLE jobs'
+through 6433 >"$work/out"
+set_read_only on
+wait_for prints on sql 'SHOW transaction_read_only'
+becomes "the second host starts as a standby" on through 6432
+set_read_only off
+wait_for prints off through 6432
+sql 'ALTER USER demoted SET default_transaction_read_only = on'
+sql "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = 'demoted'" >"$work/out"
+becomes "and the first one ends as a standby" on through 6433
+sed -i 's|/jobs$|:6433,127.0.0.1:6432/jobs|' "$work/database"
 start_jobs j
-is "jobs work through PgBouncer" "$(result_of "$(job submit @work --data 'echo pooled')")" pooled
+is "jobs work through the writable PgBouncer" "$(result_of "$(job submit @work --data 'echo pooled')")" pooled
 stop j
 for port in 5432 6432; do
   check "the unit tests pass at port $port" env "SLUICE_TEST_POSTGRES=postgresql://jobs@127.0.0.1:$port/jobs" \

@@ -32,12 +32,14 @@ create_postgres() {
   echo "postgresql://jobs:se%2Fcret@${1:-127.0.0.1}/jobs" >"$work/database"
 }
 
-# Listens on port 6432. The server connection is reset after each transaction, so no session state can help.
+# start_pgbouncer [PORT [USER]]: listens on PORT, by default 6432, and connects as USER, by default the client's user.
+# The server connection is reset after each transaction, so no session state can help.
 start_pgbouncer() {
+  local name=pgbouncer${1:-}
   echo '"jobs" ""' >"$work/pgbouncer.users"
-  printf '%s\n' '[databases]' 'jobs = host=127.0.0.1' '[pgbouncer]' 'listen_addr = 127.0.0.1' 'unix_socket_dir =' \
-    'pool_mode = transaction' 'server_reset_query_always = 1' 'auth_type = trust' \
-    "auth_file = $work/pgbouncer.users" >"$work/pgbouncer.ini"
-  start pgbouncer "${as_postgres[@]}" /usr/sbin/pgbouncer "$work/pgbouncer.ini"
-  wait_for logged pgbouncer 'process up'
+  printf '%s\n' '[databases]' "jobs = host=127.0.0.1${2:+ user=$2}" '[pgbouncer]' 'listen_addr = 127.0.0.1' \
+    "listen_port = ${1:-6432}" 'unix_socket_dir =' 'pool_mode = transaction' 'server_reset_query_always = 1' \
+    'auth_type = trust' "auth_file = $work/pgbouncer.users" >"$work/$name.ini"
+  start "$name" "${as_postgres[@]}" /usr/sbin/pgbouncer "$work/$name.ini"
+  wait_for logged "$name" 'process up'
 }
