@@ -82,6 +82,8 @@ inline constexpr Option kJobChangeOptions[] = {kJobsInState, kJobsTo,  kJobsRevo
 inline constexpr Option kJobRetryOptions[] = {
     kJobsInState,
     kJobsTo,
+    {"keep-delay", "", Form::kFlag, Kind::kText,
+     "let each job wait for the rest of its delay, instead of running it at once"},
     {"skip-revoked", "", Form::kFlag, Kind::kText,
      "leave out the jobs whose pass is revoked or expired, or whose tenant key has been removed"},
     kJobFile,

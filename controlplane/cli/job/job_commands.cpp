@@ -33,11 +33,19 @@ void print_warning(const Context& c, const std::string& warning) {
   if (!warning.empty()) c.environment.err(fmt::format("warning: {}\n", printable(warning)));
 }
 
+void warn_of_waiting_jobs(const Context& c, std::uint64_t count) {
+  if (count == 0 || c.args.has("keep-delay")) return;
+  print_warning(c, fmt::format("{} will still wait for a delay, which a retry does not end; to run "
+                               "such a job now, cancel it and then retry it",
+                               counted(count, "job")));
+}
+
 // An unknown job does not keep the others from being handled.
 Outcome apply_to_ids(Context& c, std::string_view op) {
   JsonWriter json;
   json.begin_object().key("jobs").begin_array();
   std::size_t found = 0;
+  std::uint64_t waiting = 0;
   std::string warning;
   Session session(c);
   const auto& ids = c.args.all("ID");
@@ -54,6 +62,7 @@ Outcome apply_to_ids(Context& c, std::string_view op) {
             op == "delete" ? jobs::Fields{{"id", id}, {"state", "deleted"}} : reply->fields,
             reply->bytes);
         if (warning.empty()) warning = job.warning;
+        if (op == "retry" && reply->fields.contains("due_in")) ++waiting;
         if (c.json) {
           write_status(json.begin_object(), job).end_object();
         } else if (op == "status") {
@@ -65,6 +74,7 @@ Outcome apply_to_ids(Context& c, std::string_view op) {
       });
   if (c.json && (ok || found != 0)) c.print(json.end_array().end_object().take());
   print_warning(c, warning);
+  warn_of_waiting_jobs(c, waiting);
   if (!ok) return std::unexpected(ok.error());
   return found == ids.size() ? kDone : kFailed;
 }
@@ -85,29 +95,46 @@ std::string revoked_text(const Invocation& args, std::uint64_t count, std::strin
   return fmt::format("{} came from {}; such jobs {}", counted(count, "job"), pass, effect);
 }
 
-struct PassCounts {
-  bool is_known = true;
+bool is_skipped(const Invocation& args, const JobStatus& job) {
+  return args.has("skip-revoked") && (job.is_revoked == true || job.has_expired_pass);
+}
+
+struct RetryReview {
+  bool knows_passes = true;
   std::uint64_t revoked = 0;  // This includes the jobs whose tenant key has been removed.
   std::uint64_t expired = 0;
+  std::uint64_t early = 0;    // The retry skips the delay of this many jobs.
+  std::uint64_t waiting = 0;  // It leaves this many waiting for theirs.
 };
 
-// Warns of the jobs of invalid passes before a bulk retry starts any job.
-Result<PassCounts> review_passes(Context& c, Session& session) {
-  PassCounts counts;
-  const auto count = [&](const JobPage& page) {
+// Warns of the jobs with invalid passes or with delays before a bulk retry starts any job.
+Result<RetryReview> review_retry(Context& c, Session& session) {
+  RetryReview counts;
+  const auto count = [&](const Page& page) {
     for (const JobStatus& job : page.jobs) {
-      if (!is_changed_by(c.args, "retry", job)) continue;
-      counts.is_known &= job.is_revoked.has_value();
+      const bool is_changed = is_changed_by(c.args, "retry", job);
+      if (page.not_due.contains(job.id) && !is_skipped(c.args, job) &&
+          (is_changed || c.args.has("state"))) {
+        // A job has a due time only if that outlasts a retry.
+        ++(job.due_ms != 0 || c.args.has("keep-delay") ? counts.waiting : counts.early);
+      }
+      if (!is_changed) continue;
+      counts.knows_passes &= job.is_revoked.has_value();
       if (job.is_revoked == true) ++counts.revoked;
       if (job.has_expired_pass) ++counts.expired;
     }
-    return counts.is_known;
+    return true;
   };
   if (auto ok = session.each_page(count, true); !ok) return std::unexpected(ok.error());
-  if (!counts.is_known) print_warning(c, kUncheckedPasses);
+  if (!counts.knows_passes) print_warning(c, kUncheckedPasses);
   print_warning(c, revoked_text(c.args, counts.revoked, "a revoked pass or a removed tenant key"));
   print_warning(
       c, revoked_text(c.args, counts.expired, "an expired pass, which may have been revoked"));
+  if (counts.early != 0)
+    print_warning(c, fmt::format("{} will run early; --keep-delay lets such jobs wait until they "
+                                 "are due",
+                                 counted(counts.early, "job")));
+  warn_of_waiting_jobs(c, counts.waiting);
   return counts;
 }
 
@@ -121,16 +148,14 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
     if (warning.empty()) warning = job.warning;
   };
   Session session(c);
-  const auto passes = op == "retry" ? review_passes(c, session) : PassCounts{.is_known = false};
-  if (!passes) return std::unexpected(passes.error());
+  const auto review = op == "retry" ? review_retry(c, session) : RetryReview{.knows_passes = false};
+  if (!review) return std::unexpected(review.error());
   Progress progress(c, monotonic_ns());
   const auto apply = [&](const JobPage& page) -> Result<bool> {
     if (progress.due(monotonic_ns())) progress.print(counted(changed, "job"));
     std::vector<std::string> ids;
     for (const JobStatus& job : page.jobs) {
-      if (!is_changed_by(c.args, op, job)) continue;
-      if ((job.is_revoked != true && !job.has_expired_pass) || !c.args.has("skip-revoked"))
-        ids.push_back(job.id);
+      if (is_changed_by(c.args, op, job) && !is_skipped(c.args, job)) ids.push_back(job.id);
     }
     if (auto done = session.perform_each(op, ids, count); !done)
       return std::unexpected(done.error());
@@ -141,8 +166,9 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
   if (ok || changed != 0) {
     JsonWriter json;
     json.begin_object().member(participle, changed);
-    if (passes->is_known)
-      json.member("revoked", passes->revoked).member("expired", passes->expired);
+    if (review->knows_passes)
+      json.member("revoked", review->revoked).member("expired", review->expired);
+    if (review->early != 0) json.member("early", review->early);
     c.print(c.json ? json.end_object().take()
                    : fmt::format("{} {}\n", participle, counted(changed, "job")));
   }

@@ -53,6 +53,7 @@ Status Session::connect() {
 }
 
 job_client::Request Session::request_for(std::string_view op, jobs::Fields fields) const {
+  if (op == "retry" && c_.args.has("keep-delay")) fields["keep_delay"] = "1";
   return {.op = op,
           .fields = std::move(fields),
           .timeout_ms = option_ms(c_, "timeout"),
@@ -133,7 +134,7 @@ Status Session::perform_each(std::string_view op, std::span<const std::string> i
   return ok;
 }
 
-Result<JobPage> Session::read_page(jobs::Fields query, bool checks_passes) {
+Result<Page> Session::read_page(jobs::Fields query, bool checks_passes) {
   if (checks_passes) query["check_passes"] = "1";
   auto reply = perform("list", query);
   // The daemon of release 0.5.0 rejects that field.
@@ -141,12 +142,16 @@ Result<JobPage> Session::read_page(jobs::Fields query, bool checks_passes) {
       query.erase("check_passes") != 0)
     reply = perform("list", query);
   if (!reply) return std::unexpected(reply.error());
-  auto page = JobPage::of(*reply);
-  if (!page) return fail(ErrorCode::kCorrupt, page.error().text);
-  return std::move(*page);
+  auto listed = JobPage::of(*reply);
+  if (!listed) return fail(ErrorCode::kCorrupt, listed.error().text);
+  Page page{*std::move(listed), {}};
+  for (std::string_view lines = reply->bytes; !lines.empty();)
+    if (auto line = jobs::take_line(lines); line && line->contains("due_in"))
+      page.not_due.insert((*line)["id"]);
+  return page;
 }
 
-Status Session::each_page(const std::function<Result<bool>(const JobPage&)>& take,
+Status Session::each_page(const std::function<Result<bool>(const Page&)>& take,
                           bool checks_passes) {
   const bool needs_passes = c_.args.has("revoked") || c_.args.has("skip-revoked");
   jobs::Fields query;

@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <set>
 #include <span>
 #include <string>
 #include <vector>
@@ -23,6 +24,11 @@ inline constexpr const char* kUncheckedPasses =
     "sluice-jobs cannot tell which jobs came from a revoked pass; it needs a running control "
     "plane, and both need release 0.6.0";
 
+// The daemon's reply to `list`.
+struct Page : JobPage {
+  std::set<std::string> not_due;  // The delays of the jobs with these ids have not ended.
+};
+
 // Errors are kNotFound for an unknown job, and kTimeout if a submission may have been stored.
 class Session {
  public:
@@ -38,7 +44,7 @@ class Session {
   Status perform_each(std::string_view op, std::span<const std::string> ids, const TakeReply& take);
   // Lists the jobs that match --state, --to and --revoked, until `take` fails or returns false.
   // With `checks_passes`, the jobs have `is_revoked` if the daemon can find that out.
-  Status each_page(const std::function<Result<bool>(const JobPage&)>& take,
+  Status each_page(const std::function<Result<bool>(const Page&)>& take,
                    bool checks_passes = false);
 
  private:
@@ -48,7 +54,7 @@ class Session {
   Result<Reply> call(const job_client::Request& request);
   // Asks through the control plane, for --read-only. The reply is valid until the next one.
   Result<Reply> view(const job_client::Request& request);
-  Result<JobPage> read_page(jobs::Fields query, bool checks_passes);
+  Result<Page> read_page(jobs::Fields query, bool checks_passes);
   job_client::Request request_for(std::string_view op, jobs::Fields fields) const;
 
   const Context& c_;

@@ -5,6 +5,25 @@
 #include "controlplane/jobs/broker/history.hpp"
 
 namespace sluice::jobs {
+namespace {
+
+std::uint32_t encrypted_size(const google::protobuf::MessageLite& part) {
+  return static_cast<std::uint32_t>(Vault::kPrefixBytes + part.ByteSizeLong());
+}
+
+bool ends_with_retry_delay(const Terms& terms) {
+  return !terms.history().empty() && terms.history().rbegin()->has_retry_delay_ms();
+}
+
+}  // namespace
+
+Header Ledger::measured(const LaneKey& lane, Header job, const Content& content) {
+  job.lane_bytes = static_cast<std::uint32_t>(lane.service.size() + lane.destination.size());
+  if (content.terms != nullptr) job.terms_bytes = encrypted_size(*content.terms);
+  if (content.error != nullptr) job.error_bytes = encrypted_size(stored_error(*content.error));
+  if (job.state == State::kDone) job.error_bytes = 0;
+  return job;
+}
 
 Parts Ledger::encrypt(const LaneKey& lane, const Id& id, const Content& content) {
   Parts parts;
@@ -40,6 +59,7 @@ void Ledger::update(const LaneKey& lane, Header& job, Header next, const Content
   const std::int64_t keep_s =
       next.state == State::kFailed ? limits_.keep_failed_s : limits_.keep_done_s;
   next.delete_ms = next.is_open() ? 0 : clock_.now_ms() + keep_s * 1000;
+  next = measured(lane, next, content);
   usage_.count(lane, next, 1);
   const Header before = std::exchange(job, next);
   usage_.count(lane, before, -1);
@@ -90,10 +110,15 @@ void Ledger::store_pauses(std::uint16_t tenant, const StoredPauses& pauses,
 
 bool Ledger::keeps_due_time(const JobRow& row, const Terms& terms) {
   if (row.header.state != State::kFailed) return false;
-  if (!terms.history().empty() && terms.history().rbegin()->has_retry_delay_ms()) return true;
+  if (ends_with_retry_delay(terms)) return true;
   // Before the first attempt, only a restore gives this reason, also in release 0.5.0.
   return row.header.attempts == 0 &&
          error_of(row).value_or(StoredError()).reason() == SLUICE_RESTARTED;
+}
+
+bool Ledger::has_chosen_due_time(const Header& job, const Terms& terms) {
+  // Release 0.5.0 has stored no history.
+  return ends_with_retry_delay(terms) || (job.attempts == 0 && terms.history().empty());
 }
 
 }  // namespace sluice::jobs

@@ -41,6 +41,9 @@ class Ledger {
   // page of load_rows() before the first insert().
   void count_stored(const Page& page);
   Header new_job(const Id& id) noexcept { return {.seq = ++last_seq_, .id = id}; }
+  // Returns the header with the sizes that its row has after `content` is stored.
+  static Header measured(const LaneKey& lane, Header job, const Content& content);
+  // `job` must be measured().
   void insert(const LaneKey& lane, const Header& job, const Content& content,
               DatabaseQueue::OnCommit on_commit);
   // Replaces `job` with `next`, both in memory and in the database.
@@ -78,6 +81,8 @@ class Ledger {
   // delay if a restore has failed the job, and for the delay that a failed job's handler has
   // chosen.
   bool keeps_due_time(const JobRow& row, const Terms& terms);
+  // Returns whether the submitter or the handler has chosen the job's due time, unlike a backoff.
+  static bool has_chosen_due_time(const Header& job, const Terms& terms);
 
   DatabaseQueue& database_queue() noexcept { return database_queue_; }
   const StorageUsage& usage() const noexcept { return usage_; }

@@ -70,6 +70,13 @@ bool Pauses::is_paused(const LaneKey& lane) const {
   });
 }
 
+bool Pauses::covers_jobs(const LaneKey& pause) const {
+  return std::ranges::any_of(ledger_.usage().lanes(), [&](const auto& entry) {
+    const LaneKey& lane = entry.first;
+    return lane.tenant == pause.tenant && pause_covers(pause.destination, lane.destination);
+  });
+}
+
 void Pauses::tell_scheduler() {
   scheduler_.pause_lanes([this](const LaneKey& lane) { return is_paused(lane); });
 }

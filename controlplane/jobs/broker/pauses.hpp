@@ -24,6 +24,8 @@ class Pauses {
   // Returns whether stored pauses were unreadable, until an operator next changes a pause.
   bool is_damaged() const noexcept { return is_damaged_; }
   Destinations of(std::uint16_t tenant) const;
+  // Returns whether a pause of this tenant and destination covers an open or failed job.
+  bool covers_jobs(const LaneKey& pause) const;
   // The change takes effect at once.
   void replace(std::uint16_t tenant, Destinations destinations,
                DatabaseQueue::OnCommit on_commit = {});

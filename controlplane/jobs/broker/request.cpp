@@ -121,6 +121,8 @@ void read_fields(FieldReader& fields, JobRequest& request) {
   request.id = id.value_or(Id());
   if (operation == JobRequest::kResult)
     request.wait_ms = std::min<std::int64_t>(fields.duration_ms("wait"), kLongestPollMs);
+  if (operation == JobRequest::kRetry)
+    request.keeps_delay = fields.number("keep_delay", 0, 1, 0) == 1;
   if (operation == JobRequest::kRetryDelay) {
     if (!fields.has("delay")) fields.reject("'delay' is missing");
     request.delay_ms = fields.duration_ms("delay");

@@ -51,6 +51,7 @@ struct JobRequest {
   std::optional<State> state;  // kList returns only the jobs in this state.
   std::int64_t limit = 0;      // kList returns at most this many jobs.
   bool checks_passes = false;  // kList says which jobs came from a revoked pass.
+  bool keeps_delay = false;    // kRetry lets the job wait until a due time that was chosen.
   std::uint64_t token = 0;     // The token identifies the attempt of a worker.
   std::uint64_t number = 0;    // This number orders an attempt's checkpoints, unless it is 0.
   std::string_view bytes;      // The payload or checkpoint points into the parsed message.

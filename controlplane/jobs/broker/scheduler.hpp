@@ -57,6 +57,8 @@ class Scheduler {
   void wake() noexcept { review_ms_ = 0; }
   // Returns the time on the job clock at which advance() must be called again.
   std::int64_t next_ms() const;
+  // Works like WorkerTransport::has_replica().
+  bool has_replica(const LaneKey& lane) { return transport_.has_replica(lane); }
   const Passes& passes() const noexcept { return passes_; }
   const std::map<LaneKey, JobLane>& lanes() const noexcept { return lanes_; }
 

@@ -265,8 +265,6 @@ void JobService::submit(Exchange& exchange, JobRow* row) {
     return reject(
         exchange, Code::kInvalid,
         "the pass expires before the delay ends, at " + agent::pass_date_text(claims.expires_s));
-  if (std::string limit = ledger_.usage().exceeded(exchange.lane, job.bytes()); !limit.empty())
-    return reject(exchange, Code::kLimit, std::move(limit));
   terms.set_claims(stored_claims(claims));
   terms.set_key(request.key);
   terms.set_submitted_ms(ledger_.clock().now_ms());
@@ -276,8 +274,11 @@ void JobService::submit(Exchange& exchange, JobRow* row) {
     terms.set_traceparent(traceparent_chars(*trace).data());
     terms.set_tracestate(trace->state.c_str());
   }
-  ledger_.insert(exchange.lane, job,
-                 {.terms = &terms, .kind = Kind::kPayload, .data = request.bytes},
+  const Ledger::Content content{.terms = &terms, .kind = Kind::kPayload, .data = request.bytes};
+  job = Ledger::measured(exchange.lane, job, content);
+  if (std::string limit = ledger_.usage().exceeded(exchange.lane, job.bytes()); !limit.empty())
+    return reject(exchange, Code::kLimit, std::move(limit));
+  ledger_.insert(exchange.lane, job, content,
                  schedule_on_commit(exchange, {job, exchange.lane, {}}, terms));
 }
 
@@ -333,8 +334,15 @@ void JobService::end_wait(std::uint64_t number) {
 }
 
 void JobService::advance() {
-  while (next_ms() <= ledger_.clock().now_ms())
+  while (!timeouts_.empty() && timeouts_.begin()->first <= ledger_.clock().now_ms())
     end_wait(timeouts_.begin()->second);
+  for (const auto& [number, until_ms] : std::exchange(unconfirmed_pauses_, {}))
+    confirm_pause(number, until_ms);
+}
+
+std::int64_t JobService::next_ms() const noexcept {
+  return std::min(timeouts_.empty() ? kNeverMs : timeouts_.begin()->first,
+                  unconfirmed_pauses_.empty() ? kNeverMs : unconfirmed_pauses_.front().second);
 }
 
 void JobService::cancel(Exchange& exchange, JobRow* row) {
@@ -367,18 +375,21 @@ void JobService::retry(Exchange& exchange, JobRow* row) {
   if (!authorize(exchange, row->lane)) return;
   auto terms = ledger_.terms_of(*row);
   if (!terms) return reject(exchange, Code::kConflict, damage_failure().text);
-  if (std::string limit = ledger_.usage().exceeded(row->lane, 0); !limit.empty())
+  if (std::string limit = ledger_.usage().exceeded(row->lane, std::nullopt); !limit.empty())
     return reject(exchange, Code::kLimit, std::move(limit));
   Header next = row->header;
   next.state = State::kWaiting;
   next.attempts = 0;
   next.losses = 0;
-  next.due_ms =
-      std::max(ledger_.clock().now_ms(), ledger_.keeps_due_time(*row, *terms) ? next.due_ms : 0);
+  const bool waits =
+      ledger_.keeps_due_time(*row, *terms) ||
+      (exchange.request.keeps_delay && Ledger::has_chosen_due_time(row->header, *terms));
+  next.due_ms = std::max(ledger_.clock().now_ms(), waits ? next.due_ms : 0);
   next.delete_ms = 0;
   terms->set_ends_ms(next.due_ms + terms->lifetime_ms());
   if (!is_operator(exchange.lane))
     terms->set_claims(stored_claims(exchange.message->caller->claims()));
+  next = Ledger::measured(row->lane, next, {.terms = &*terms});
   ledger_.update(row->lane, row->header, next, {.terms = &*terms},
                  schedule_on_commit(exchange, {next, row->lane, row->parts}, *terms));
 }
@@ -453,15 +464,32 @@ void JobService::pause_or_resume(const Exchange& exchange) {
   const std::uint16_t tenant = exchange.lane.tenant;
   Pauses::Destinations paused = pauses_.of(tenant);
   const bool was_paused = paused.erase(exchange.request.to) != 0;
-  const bool warns = !was_paused && exchange.request.operation == JobRequest::kResume;
-  if (exchange.request.operation == JobRequest::kPause) paused.insert(exchange.request.to);
+  const bool is_pause = exchange.request.operation == JobRequest::kPause;
+  if (is_pause) paused.insert(exchange.request.to);
   if (paused.size() > Pauses::kMaxPerTenant)
     return reject(exchange, Code::kLimit, "a tenant can have at most 100 paused destinations");
-  pauses_.replace(tenant, std::move(paused), [this, tenant, warns, number = exchange.number] {
+  const auto on_commit = [this, tenant, is_pause, was_paused, number = exchange.number] {
+    constexpr std::int64_t kReplicaSearchMs = 1000;
+    if (is_pause) return confirm_pause(number, ledger_.clock().now_ms() + kReplicaSearchMs);
     auto line = pauses_line(tenant);
-    if (warns) line.add("warning", "there is no pause with exactly this destination");
+    if (!was_paused) line.add("warning", "there is no pause with exactly this destination");
     reply(number, line.finish());
-  });
+  };
+  pauses_.replace(tenant, std::move(paused), on_commit);
+}
+
+void JobService::confirm_pause(std::uint64_t number, std::int64_t until_ms) {
+  const auto open = exchanges_.find(number);
+  if (open == exchanges_.end()) return;
+  const LaneKey& lane = open->second.lane;
+  const bool is_used = pauses_.covers_jobs(lane) || scheduler_.has_replica(lane);
+  if (!is_used && ledger_.clock().now_ms() < until_ms)
+    return void(unconfirmed_pauses_.emplace_back(number, until_ms));
+  auto line = pauses_line(lane.tenant);
+  if (!is_used)
+    line.add("warning", "no replica and no open or failed job was found for " + lane.destination +
+                            "; if that name is wrong, resume it and pause the right one");
+  reply(number, line.finish());
 }
 
 }  // namespace sluice::jobs

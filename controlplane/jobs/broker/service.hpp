@@ -10,6 +10,7 @@
 #include <string>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 #include "controlplane/jobs/broker/listing.hpp"
 #include "controlplane/jobs/broker/pauses.hpp"
 #include "controlplane/jobs/broker/request.hpp"
@@ -36,12 +37,11 @@ class JobService {
   // Ends the wait for a result, if its caller has cancelled the request with this id.
   void abandon(std::uint16_t tenant, std::uint64_t request);
   void reject_all(const Rejection& rejection);
-  // Ends the waits for results that have timed out. Their callers get the job's status.
+  // Ends the waits for results that have timed out. Their callers get the job's status. Also
+  // continues confirm_pause().
   void advance();
   // Returns the time on the job clock at which the next wait times out.
-  std::int64_t next_ms() const noexcept {
-    return timeouts_.empty() ? kNeverMs : timeouts_.begin()->first;
-  }
+  std::int64_t next_ms() const noexcept;
 
  private:
   // An exchange is a request that has not been answered yet. Callbacks refer to an exchange by its
@@ -101,6 +101,9 @@ class JobService {
   // Replies with the payload. Only the submitting service may read it, and not the operator.
   void read_payload(Exchange& exchange, JobRow* row);
   void pause_or_resume(const Exchange& exchange);
+  // Confirms a stored pause as soon as a job or replica is known for its destination. At
+  // `until_ms`, it confirms the pause with a warning, because the name may be mistyped.
+  void confirm_pause(std::uint64_t number, std::int64_t until_ms);
   // Returns a line that names the tenant's paused destinations, if there are any.
   LineWriter pauses_line(std::uint16_t tenant) const;
 
@@ -119,6 +122,8 @@ class JobService {
   std::set<std::pair<std::int64_t, std::uint64_t>> timeouts_;
   std::map<std::pair<std::uint16_t, std::uint64_t>, std::uint64_t> waiting_calls_;
   std::map<LaneKey, std::size_t> waiters_of_;  // The value counts a service's waiting exchanges.
+  // These are the arguments of the calls of confirm_pause() that wait, with the oldest first.
+  std::vector<std::pair<std::uint64_t, std::int64_t>> unconfirmed_pauses_;
 };
 
 }  // namespace sluice::jobs

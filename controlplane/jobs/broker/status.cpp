@@ -14,6 +14,11 @@ void StatusWriter::add_time(StatusLine& line, std::string_view name, std::int64_
   if (ms != 0) line.add_seconds(name, ledger_.clock().to_unix_ms(ms));
 }
 
+void StatusWriter::add_due_in(StatusLine& line, const Header& job) const {
+  if (const std::int64_t left_ms = job.due_ms - ledger_.clock().now_ms(); left_ms > 0)
+    line.add_seconds("due_in", static_cast<std::uint64_t>(left_ms));
+}
+
 StatusLine StatusWriter::brief(const JobRow& row, ConsoleView view) const {
   const OpenJob* open = open_job(row);
   const Header& job = open != nullptr ? open->header : row.header;
@@ -21,7 +26,10 @@ StatusLine StatusWriter::brief(const JobRow& row, ConsoleView view) const {
   line.add("id", to_string(job.id)).add("state", kStateNames[std::to_underlying(job.state)]);
   line.add("to", row.lane.destination).add("service", row.lane.service);
   line.add("attempt", job.attempts + (job.state == State::kRunning ? 1U : 0U));
-  if (job.state == State::kWaiting) add_time(line, "due", job.due_ms);
+  if (job.state == State::kWaiting) {
+    add_time(line, "due", job.due_ms);
+    add_due_in(line, job);
+  }
   if (open != nullptr) add_time(line, "ends", open->ends_ms);
   if (job.state == State::kDone) return line;
   if (const auto error = ledger_.error_of(row)) {
@@ -35,6 +43,8 @@ StatusLine StatusWriter::brief(const JobRow& row, ConsoleView view) const {
 StatusLine StatusWriter::detailed(const JobRow& row, const Terms& terms, ConsoleView view) const {
   StatusLine line = brief(row, view);
   if (ledger_.keeps_due_time(row, terms)) add_time(line, "due", row.header.due_ms);
+  if (row.header.state >= State::kFailed && Ledger::has_chosen_due_time(row.header, terms))
+    add_due_in(line, row.header);
   if (!terms.key().empty()) {
     line.add_key(terms.key()).add("size", terms.payload_bytes());
   } else if (row.header.state != State::kDone) {

@@ -24,6 +24,8 @@ class StatusWriter {
   std::string attempt_line(const AttemptRecord& attempt, ConsoleView view) const;
   // Adds a time of the job clock, unless it is 0.
   void add_time(StatusLine& line, std::string_view name, std::int64_t ms) const;
+  // Adds the time until the job is due, if any, so that clients need not compare clocks.
+  void add_due_in(StatusLine& line, const Header& job) const;
 
   Ledger& ledger_;
   Scheduler& scheduler_;

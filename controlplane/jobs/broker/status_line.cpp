@@ -8,9 +8,9 @@ namespace sluice::jobs {
 
 bool StatusLine::shows(std::string_view name) const {
   static constexpr auto kConsoleFields = std::to_array<std::string_view>(
-      {"id",    "state",    "to",      "service",   "attempt", "due",  "ends",
-       "error", "reason",   "code",    "delivered", "key",     "size", "submitted",
-       "pass",  "obstacle", "revoked", "worker",    "started", "ended"});
+      {"id",        "state", "to",       "service", "attempt",   "due",     "due_in",
+       "ends",      "error", "reason",   "code",    "delivered", "key",     "size",
+       "submitted", "pass",  "obstacle", "revoked", "worker",    "started", "ended"});
   return !view_ || std::ranges::find(kConsoleFields, name) != kConsoleFields.end();
 }
 

@@ -40,7 +40,7 @@ std::string_view StorageUsage::limit_on_results(const LaneKey& lane) const {
 }
 
 std::string StorageUsage::limit_above(std::int64_t percent, const LaneKey& lane,
-                                      std::int64_t bytes) const {
+                                      std::optional<std::int64_t> bytes) const {
   constexpr std::int64_t kMaxOpenJobs = 1'000'000;
   constexpr std::int64_t kMaxLanes = 1000;
   const auto counts_in = [](const auto& map, const auto& key) {
@@ -59,12 +59,12 @@ std::string StorageUsage::limit_above(std::int64_t percent, const LaneKey& lane,
   if (exceeds(service.open() + added, limits_.service_jobs))
     return fmt::format("{} has {} open jobs, and jobs.service-jobs is {}", lane.service,
                        service.open(), limits_.service_jobs);
-  if (exceeds(service.bytes + bytes, std::int64_t{limits_.service_mb} << 20))
+  if (bytes && exceeds(service.bytes + *bytes, std::int64_t{limits_.service_mb} << 20))
     return fmt::format("the jobs of {} need {} MiB, and jobs.service-mb is {}", lane.service,
-                       ((service.bytes + bytes) >> 20) + 1, limits_.service_mb);
-  if (exceeds(tenant.bytes + bytes, std::int64_t{limits_.tenant_mb} << 20))
+                       ((service.bytes + *bytes) >> 20) + 1, limits_.service_mb);
+  if (bytes && exceeds(tenant.bytes + *bytes, std::int64_t{limits_.tenant_mb} << 20))
     return fmt::format("the jobs of tenant {} need {} MiB, and jobs.tenant-mb is {}", lane.tenant,
-                       ((tenant.bytes + bytes) >> 20) + 1, limits_.tenant_mb);
+                       ((tenant.bytes + *bytes) >> 20) + 1, limits_.tenant_mb);
   if (exceeds(service.lanes + added, kMaxLanes) && counts_in(lanes_, lane).open() == 0)
     return fmt::format("{} has open jobs for {} destinations, and the limit is {}", lane.service,
                        service.lanes, kMaxLanes);

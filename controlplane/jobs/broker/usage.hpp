@@ -1,11 +1,12 @@
 // Counts the stored jobs and their bytes, and enforces the limits on new jobs. A job that has been
-// accepted is never evicted, even if its checkpoint or result exceeds a limit. Use it from one
-// thread only.
+// accepted is never evicted, even if its checkpoint, result or error exceeds a limit. Use it from
+// one thread only.
 #pragma once
 
 #include <array>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -46,7 +47,8 @@ class StorageUsage {
   // Describes the limit that pauses the attempts of this lane, or returns "".
   std::string_view limit_on_results(const LaneKey& lane) const;
   // Describes the limit that one more open job of this size would exceed, or returns "".
-  std::string exceeded(const LaneKey& lane, std::int64_t bytes) const {
+  // A job that is already stored has no size, because retrying it is a way to free space.
+  std::string exceeded(const LaneKey& lane, std::optional<std::int64_t> bytes) const {
     return limit_above(100, lane, bytes);
   }
   // Describes a limit that the stored jobs already exceed, or returns "".
@@ -60,7 +62,8 @@ class StorageUsage {
 
  private:
   // Works like exceeded(), with each limit reduced to this percentage.
-  std::string limit_above(std::int64_t percent, const LaneKey& lane, std::int64_t bytes) const;
+  std::string limit_above(std::int64_t percent, const LaneKey& lane,
+                          std::optional<std::int64_t> bytes) const;
   std::string any_limit_above(std::int64_t percent) const;
 
   const StorageLimits& limits_;

@@ -2,6 +2,7 @@
 // Times are milliseconds of the job clock (broker/clock.hpp). Any thread may use this file.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -28,8 +29,8 @@ struct LaneKey {
 
 // Holds the unencrypted, fixed-size columns of a job.
 struct Header {
-  // This is about the size of a job's row with its index entries.
-  static constexpr std::int64_t kOverheadBytes = 512;
+  // This is about the size of an ordinary job's row with its index entries.
+  static constexpr std::int64_t kMinRowBytes = 512;
 
   std::int64_t seq = 0;  // This primary key numbers the jobs in the order of submission.
   Id id;
@@ -42,10 +43,17 @@ struct Header {
   // This is the size of the payload, or of the result that replaces it.
   std::uint32_t data_bytes = 0;
   std::uint32_t checkpoint_bytes = 0;
+  // These are the sizes of the row's other columns, and are not stored themselves.
+  std::uint32_t lane_bytes = 0;
+  std::uint32_t terms_bytes = 0;
+  std::uint32_t error_bytes = 0;
 
   bool is_open() const noexcept { return state <= State::kRunning; }
-  // Returns the size that counts towards the storage limits.
-  std::int64_t bytes() const noexcept { return kOverheadBytes + data_bytes + checkpoint_bytes; }
+  // Returns the size that counts towards the storage limits. load_rows() repeats this in SQL.
+  std::int64_t bytes() const noexcept {
+    return std::max(kMinRowBytes, std::int64_t{lane_bytes} + terms_bytes + error_bytes) +
+           data_bytes + checkpoint_bytes;
+  }
 };
 
 // Holds the encrypted parts of a job. An empty part is absent in a row, and unchanged in an update.
@@ -67,7 +75,8 @@ struct RowChange {
   // kStorePauses replaces the pauses of the row's tenant with the row's data, which may be empty.
   enum Action : std::uint8_t { kInsert, kUpdate, kErase, kEndRestore, kStorePauses };
   Action action = kUpdate;
-  JobRow row;  // An update that stores a result also deletes the payload and the checkpoint.
+  // An update that stores a result also deletes the payload, the checkpoint and the error.
+  JobRow row;
 
   // Returns whether the change stores the payload, a checkpoint or the result of a job.
   bool stores_data() const noexcept { return action != kStorePauses && !row.parts.data.empty(); }

@@ -21,6 +21,9 @@ JobRow row_of(std::vector<Sql::Cell>& cells) {
   const auto number = [&](std::size_t column, std::int64_t most) {
     return std::clamp<std::int64_t>(cells[column].number, 0, most);
   };
+  const auto size = [&](std::size_t column) {
+    return static_cast<std::uint32_t>(cells[column].bytes.size());
+  };
   const bool has_state = number(1, kStateNames.size() - 1) == cells[1].number;
   JobRow row{
       {.seq = cells[0].number,
@@ -30,7 +33,10 @@ JobRow row_of(std::vector<Sql::Cell>& cells) {
        .due_ms = number(4, INT64_MAX / 2),
        .delete_ms = number(5, INT64_MAX / 2),
        .data_bytes = static_cast<std::uint32_t>(number(6, 16 << 20)),
-       .checkpoint_bytes = static_cast<std::uint32_t>(number(7, 16 << 20))},
+       .checkpoint_bytes = static_cast<std::uint32_t>(number(7, 16 << 20)),
+       .lane_bytes = size(12) + size(13),
+       .terms_bytes = size(8),
+       .error_bytes = size(9)},
       {static_cast<std::uint16_t>(number(11, UINT16_MAX)), std::move(cells[12].bytes),
        std::move(cells[13].bytes)},
       {.terms = has_state ? std::move(cells[8].bytes) : "", .error = std::move(cells[9].bytes)}};
@@ -106,7 +112,7 @@ void write_data(std::int64_t seq, const Parts& parts, Groups& groups) {
 void add_change(const RowChange& change, Groups& groups) {
   const auto& [job, lane, parts] = change.row;
   if (change.action == RowChange::kEndRestore)
-    return groups[kUpdate].push_back({"UPDATE sluice_head SET restored = 0"});
+    return groups[kUpdate].push_back({"UPDATE sluice_head SET restored = 0 WHERE one = 1"});
   if (change.action == RowChange::kStorePauses) {
     // No job has a negative sequence number, so release 0.5.0 can use the same tables.
     const std::int64_t seq = -std::int64_t{lane.tenant};
@@ -135,12 +141,13 @@ void add_change(const RowChange& change, Groups& groups) {
     groups[kUpdate].push_back(
         {"UPDATE sluice_jobs SET state = $2, attempts = $3, losses = $4, due_ms = $5, delete_ms = "
          "$6, data_bytes = $7, checkpoint_bytes = $8, terms = COALESCE($9, terms), error = "
-         "COALESCE($10, error) WHERE seq = $1",
+         "CASE WHEN $2 != 2 THEN COALESCE($10, error) END WHERE seq = $1",
          std::move(values),
          "UPDATE sluice_jobs SET state = v2, attempts = v3, losses = v4, due_ms = v5, delete_ms = "
          "v6, data_bytes = v7, checkpoint_bytes = v8, terms = COALESCE(v9, terms), error = "
-         "COALESCE(v10, error) FROM unnest($1, $2, $3, $4, $5, $6, $7, $8, $9, $10) AS v (v1, v2, "
-         "v3, v4, v5, v6, v7, v8, v9, v10) WHERE seq = v1 AND seq = ANY ($1)"});
+         "CASE WHEN v2 != 2 THEN COALESCE(v10, error) END FROM unnest($1, $2, $3, $4, $5, $6, $7, "
+         "$8, $9, $10) AS v (v1, v2, v3, v4, v5, v6, v7, v8, v9, v10) WHERE seq = v1 AND seq = ANY "
+         "($1)"});
   }
   if (!parts.data.empty()) write_data(job.seq, parts, groups);
 }
@@ -245,10 +252,12 @@ Result<Page> load_rows(Sql& sql, std::int64_t after) {
                            "COALESCE(state, 0) NOT BETWEEN 2 AND 4 ORDER BY seq LIMIT $3"});
   if (!page || page->next == 0) return page;
   const Sql::Statement sum{
-      "SELECT tenant, service, destination, state, count(*), CAST(sum($3 + data_bytes + "
-      "checkpoint_bytes) AS BIGINT) FROM sluice_jobs WHERE seq > $1 AND seq <= $2 AND state "
-      "BETWEEN 2 AND 4 GROUP BY 1, 2, 3, 4",
-      {after, page->next, Header::kOverheadBytes}};
+      "SELECT tenant, service, destination, state, count(*), CAST(sum(data + CASE WHEN texts > $3 "
+      "THEN texts ELSE $3 END) AS BIGINT) FROM (SELECT tenant, service, destination, state, "
+      "data_bytes + checkpoint_bytes AS data, length(service) + length(destination) + "
+      "COALESCE(length(terms), 0) + COALESCE(length(error), 0) AS texts FROM sluice_jobs WHERE seq "
+      "> $1 AND seq <= $2 AND state BETWEEN 2 AND 4) AS jobs GROUP BY 1, 2, 3, 4",
+      {after, page->next, Header::kMinRowBytes}};
   const auto tables = sql.run({&sum, 1}, Sql::kRead);
   if (!tables) return std::unexpected(tables.error());
   for (const auto& cells : tables->front()) {

@@ -7,10 +7,6 @@
 namespace sluice::jobs {
 namespace {
 
-// A stored part consists of the salt, the tag and the ciphertext.
-constexpr std::size_t kSaltBytes = 16;
-constexpr std::size_t kPrefixBytes = kSaltBytes + agentlib::Gcm::kTagBytes;
-
 Sha256State& add_submitter(Sha256State& message, const LaneKey& lane) noexcept {
   return message.add_bytes_of(Big16(lane.tenant))
       .add_bytes_of(Big64(lane.service.size()))

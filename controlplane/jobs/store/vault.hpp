@@ -14,6 +14,10 @@ namespace sluice::jobs {
 
 class Vault {
  public:
+  // A stored part consists of the salt, the tag and the ciphertext.
+  static constexpr std::size_t kSaltBytes = 16;
+  static constexpr std::size_t kPrefixBytes = kSaltBytes + agentlib::Gcm::kTagBytes;
+
   explicit Vault(const agentlib::Key& key) noexcept : key_(key) {}
 
   // Returns a fingerprint of the key, which the database stores to detect a wrong key.

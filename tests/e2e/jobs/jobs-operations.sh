@@ -20,8 +20,12 @@ is "the list names the pause" "$(get '.paused[0]' job list --tenant 1)" @work
 is "the submitter reads the payload" "$(job payload "$id")" 'echo confidential'
 check "the worker's service cannot" refused 'has no job' "$sluice" job payload "$id" --file "$work/worker.agent"
 like "resuming another destination warns" "$(ask job resume @wrok --tenant 1 2>&1)" 'warning: there is no pause'
+like "so does pausing it" "$(ask job pause @wrok --tenant 1 2>&1)" 'warning: no replica and no open or failed job'
+ask job resume @wrok --tenant 1 >"$work/out"
 is "the operator resumes it" "$(ask job resume @work --tenant 1)" 'nothing is paused'
 is "the job runs" "$(result_of "$id")" confidential
+is "a replica without jobs is paused without a warning" "$(ask job pause @work --tenant 1 2>&1)" '@work is paused'
+ask job resume @work --tenant 1 >"$work/out"
 like "its history names the worker" "$(shown '.history[0].worker')" '^e2e/test/worker/'
 like "the console's socket shows the same" "$(as_console show "$id" --read-only | xargs)" 'order-7.*e2e/test/worker/'
 check "but no result" refused read-only as_console result "$id"
@@ -47,6 +51,30 @@ retried() { job retry "$@" --json | query '"\(.retried) \(.revoked)"'; }
 is "a bulk retry can leave both out" "$(retried --to @later --skip-revoked)" '1 2'
 like "and otherwise warns first" "$(job retry --state failed 2>&1 | xargs)" '1 job came from a revoked pass.*retried 1'
 is "the operator deletes the other" "$(ask job delete --revoked --to @later --tenant 1)" 'deleted 1 job'
+
+# ---- A retry skips the delay, unless it is told not to.
+id=$(job submit @work --data 'echo next week' --delay 7d)
+like "retrying a waiting job names the way to run it" "$(job retry "$id" 2>&1)" '1 job will still wait.*cancel it'
+job cancel "$id" >"$work/out"
+is "a retry can keep the delay" "$(job retry --to @work --keep-delay 2>&1) $(shown .obstacle)" \
+  'retried 1 job it is not due yet'
+job cancel "$id" >"$work/out"
+like "otherwise, it warns first" "$(job retry --to @work 2>&1)" '1 job will run early.*retried 1 job'
+is "and the job runs" "$(result_of "$id")" 'next week'
+
+# ---- A response to HEAD has no content, in whichever format the result would be streamed.
+start_gateway g 8443 plain
+pass=$(make_pass web)
+after_head() {
+  exec 3<>/dev/tcp/127.0.0.1/8443
+  printf '%s\r\n' "HEAD /jobs/$id/result?chunks=1 HTTP/1.1" 'Host: 127.0.0.1:8443' "Authorization: Bearer $pass" \
+    "Accept: $1" '' 'GET /healthz HTTP/1.1' 'Connection: close' '' >&3
+  tr -d '\r' <&3 | sed -n '1p; /^$/{n;p;q}' | xargs
+}
+for type in text/event-stream application/x-ndjson '*/*'; do
+  is "the next response follows the head of $type" "$(after_head "$type")" 'HTTP/1.1 200 OK HTTP/1.1 200 OK'
+done
+stop g
 
 # ---- Backups.
 back_up() { "$sluice" backup "$work/$1" --config "$work/r.yaml" 2>&1; }

@@ -193,7 +193,8 @@ class Trial : Site {
   std::int64_t finished_bytes(std::size_t service) {
     std::int64_t bytes = 0;
     for (const auto& cells : storage.query(
-             "SELECT state, seq, id, 512 + data_bytes + checkpoint_bytes FROM sluice_jobs "
+             "SELECT state, seq, id, data_bytes + checkpoint_bytes + max(512, length(service) + "
+             "length(destination) + length(terms) + COALESCE(length(error), 0)) FROM sluice_jobs "
              "WHERE service = $1",
              {name_of(service)})) {
       const bool is_unstored = storage.defects.contains(cells[1].number) &&

@@ -123,6 +123,55 @@ TEST_F(Jobs, ARetrySkipsTheDelayUnlessARestoreHasFailedTheJob) {
   EXPECT_NE(token_of(id), 0U);
 }
 
+TEST_F(Jobs, ARetryCanKeepEveryChosenDelayButNoBackoff) {
+  const std::string delayed = submit("&delay=1000");
+  const std::string deferred = submit();
+  ask("retry_delay&delay=500", attempt(deferred, accept(deferred)));
+  refuse(deferred);
+  const std::string plain = submit();
+  refuse(plain);
+  EXPECT_TRUE(ask("retry", plain).fields.contains("due_in")) << "it still waits for its backoff";
+  for (const std::string& id : {delayed, deferred, plain})
+    ask("cancel", id);
+  const std::vector<std::string> left{"999.980", "500.000", ""};
+  const auto due_in = [&] {
+    return std::vector{field(delayed, "due_in"), field(deferred, "due_in"), field(plain, "due_in")};
+  };
+  EXPECT_EQ(due_in(), left);
+  for (const std::string& id : {delayed, deferred, plain})
+    EXPECT_EQ(ask("retry&keep_delay=1", id).fields["state"], "waiting");
+  EXPECT_NE(token_of(plain), 0U);
+  EXPECT_EQ(due_in(), left);
+  run(999'979);
+  EXPECT_EQ(token_of(delayed), 0U);
+  run(1);
+  EXPECT_FALSE(ask("status", delayed).fields.contains("due_in"));
+  EXPECT_EQ(ask("cancel&keep_delay=1", delayed).code, 400);
+}
+
+TEST_F(Jobs, APauseWarnsIfItsDestinationHasNeitherAJobNorAReplica) {
+  daemon_->has_replicas = false;
+  submit();
+  const auto pause = [&](const std::string& to, std::uint16_t tenant = 1) {
+    auto answer = daemon_->send("op=pause&to=" + to, as_operator(tenant));
+    run();
+    return answer;
+  };
+  const auto real = pause("@work");
+  const auto mistyped = pause("@wrok");
+  const auto foreign = pause("@work", 2);
+  EXPECT_EQ(real->fields, (Fields{{"paused", "@work"}}));
+  run(1000);
+  EXPECT_EQ(mistyped->fields["paused"], "@work\n@wrok");
+  EXPECT_TRUE(mistyped->fields["warning"].contains("@wrok"));
+  EXPECT_TRUE(foreign->fields.contains("warning"));
+  const auto idle = pause("@idle");
+  daemon_->has_replicas = true;  // The router answers later.
+  run(10);
+  EXPECT_EQ(idle->code, 200);
+  EXPECT_FALSE(idle->fields.contains("warning"));
+}
+
 TEST_F(Jobs, ARetriedJobGetsAllItsAttemptsAgain) {
   const std::string id = submit("&attempts=2");
   for (const bool is_retried : {false, true}) {

@@ -178,6 +178,52 @@ TEST_F(Jobs, SteadyCheckpointsDoNotHoldUpACancellation) {
   EXPECT_EQ(answer->fields["state"], "cancelled");
 }
 
+TEST_F(Jobs, ErrorsAndHistoryCountTowardsTheSizeUntilARetrySucceeds) {
+  world_.limits.service_mb = 1;
+  const auto used = [&] { return daemon_->broker.active()->ledger.usage().tenants().at(1).bytes; };
+  const std::string id = submit("&attempts=5");
+  EXPECT_EQ(used(), 512 + 1) << "an ordinary job counts as it always has";
+  for (int i = 0; i < 5; ++i) {
+    run(60'000);
+    daemon_->scheduler().finished(token_of(id),
+                                  std::unexpected(Failure{.reason = SLUICE_REFUSED,
+                                                          .delivered = SLUICE_DELIVERED,
+                                                          .text = std::string(1 << 20, 'e')}));
+    run();
+    const std::int64_t counted = used();
+    EXPECT_GT(counted,
+              sql("SELECT CAST(length(terms) + length(error) AS BIGINT) FROM sluice_jobs"));
+    restart();
+    EXPECT_EQ(used(), counted) << field(id);
+  }
+  EXPECT_EQ(field(id), "failed");
+  EXPECT_EQ(daemon_->ask(submission()).code, 429);
+  EXPECT_EQ(ask("retry", id).code, 200);
+  finish(id);
+  EXPECT_EQ(sql("SELECT count(error) FROM sluice_jobs"), 0);
+  const std::int64_t counted = used();
+  EXPECT_LT(counted, 2000);
+  restart();
+  EXPECT_EQ(used(), counted);
+  ask("delete", id);
+  EXPECT_EQ(used(), 0);
+}
+
+TEST_F(Jobs, LongOptionsCountTowardsTheSize) {
+  const auto used = [&] { return daemon_->broker.active()->ledger.usage().tenants().at(1).bytes; };
+  const std::string request =
+      "op=submit&to=@" + std::string(120, 'w') + "&key=" + std::string(255, 'k');
+  agent::PassClaims pass = pass_of("acme/prod/" + std::string(50, 's'));
+  const std::string id = daemon_->ask(request, pass).fields["id"];
+  EXPECT_GT(used(), 512);
+  ask("cancel", id, pass);
+  pass.id = UINT64_MAX;
+  ask("retry", id, pass);
+  finish(id);
+  ask("delete", id, pass);
+  EXPECT_EQ(used(), 0);
+}
+
 TEST_F(Jobs, AttemptsPauseWhileResultsExceedTheLimit) {
   world_.limits.service_mb = 1;
   const std::string large = submit();

@@ -50,6 +50,13 @@ TEST_F(JobsOfEarlierRelease, ContinueInTheirDatabase) {
   finish_all();
 }
 
+TEST_F(JobsOfEarlierRelease, FreeAllTheirSpaceWhenTheyAreDeleted) {
+  load_dump(false);
+  for (const std::string& id : ids_)
+    EXPECT_EQ(ask("delete", id).code, 200);
+  EXPECT_EQ(daemon_->broker.active()->ledger.usage().tenants().at(1).bytes, 0);
+}
+
 TEST_F(JobsOfEarlierRelease, AreListedFromACursorOfThatRelease) {
   load_dump(false);
   const std::string added = submit();
