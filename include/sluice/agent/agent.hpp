@@ -546,6 +546,7 @@ class Agent {
         reply.hop_limit = 16;
         reply.destination = message.envelope.source;
         reply.source = id();
+        reply.tenant.set(options().tenant);
         // The reply is lost if the queue is full, as an echo request can be.
         (void)messenger_.send(router, reply, message.payload);
         return true;

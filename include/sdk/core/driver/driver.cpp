@@ -363,6 +363,7 @@ void Driver::answer_echo(std::size_t router, const Received& in) {
   e.hop_limit = 16;
   e.destination = in.envelope.source;
   e.source = engine_.options().self;
+  e.tenant.set(engine_.options().tenant);
   out.body = in.payload;
   std::ignore = network_.send(router, std::span(&out, 1));
 }
