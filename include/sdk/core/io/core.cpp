@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "sdk/core/engine/common/compression.hpp"
+#include "sdk/core/io/exit_report.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
 
@@ -78,6 +79,7 @@ Result<std::shared_ptr<Core>> Core::open(Identity identity, CoreOptions options)
     core->close();
     return std::unexpected(ok.error());
   }
+  report_at_exit(core);
   return core;
 }
 

@@ -43,6 +43,9 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // agent at that time. Returns the losses of which the program was not warned, if any. Also stops
   // the library's thread. In a child process after fork(), it only leaks the object.
   std::string close();
+  // Gives up all work without waiting, when the process exits. Returns a description of the losses,
+  // or an empty text if there are none.
+  std::string abandon();
   ~Core() override;
 
   // Returns false after close(), and in a child process after fork().
