@@ -236,6 +236,10 @@ class Socket final : public WebSocket {
     error_code ignored;
     if (is_open_) stream_.write(buffers, ignored);
   }
+  void ping() override {
+    error_code ignored;
+    if (is_open_) stream_.ping({}, ignored);
+  }
   void close(std::uint16_t code) override {
     error_code ignored;
     if (std::exchange(is_open_, false)) stream_.close(websocket::close_reason(code), ignored);

@@ -61,6 +61,8 @@ class WebSocket {
   virtual void read(std::string_view input) = 0;
   // Sends `head` followed by `payload` as one binary message.
   virtual void write(std::string_view head, std::string_view payload) = 0;
+  // Sends a WebSocket ping. Its answer does not reach the sink.
+  virtual void ping() = 0;
   // Does not wait for the client's answer. The sink is not called any more.
   virtual void close(std::uint16_t code) = 0;
   // Limits the size of incoming messages.

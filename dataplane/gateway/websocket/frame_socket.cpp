@@ -56,6 +56,12 @@ void FrameSocket::send(std::string_view head, std::string_view payload) {
   transport_.wrote();
 }
 
+void FrameSocket::ping() {
+  if (!transport_.is_upgraded()) return;
+  socket_->ping();
+  transport_.wrote();
+}
+
 void FrameSocket::close(CloseCode code) {
   if (transport_.is_upgraded()) socket_->close(std::to_underlying(code));
   transport_.close();

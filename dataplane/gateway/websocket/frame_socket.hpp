@@ -48,7 +48,10 @@ class FrameSocket final : private WebSocket::Sink, private FrameSink {
   // Appends the handshake response to `output`, where the frames are later written too. If it
   // returns false, the handshake was rejected, and nothing else may be called.
   bool accept(Codec& codec, const HttpRequest& request, std::string& output);
-  void take(std::string_view input) { socket_->read(input); }
+  void take(std::string_view input) {
+    client_.on_input();
+    socket_->read(input);
+  }
   FrameClient& client() noexcept { return client_; }
 
  private:
@@ -57,6 +60,7 @@ class FrameSocket final : private WebSocket::Sink, private FrameSink {
   void on_end(WebSocket::End end) override;
   // These functions implement FrameSink.
   void send(std::string_view head, std::string_view payload) override;
+  void ping() override;
   void close(CloseCode code) override;
   bool has_room() const override { return transport_.has_room(); }
   void admit(const std::shared_ptr<Account>& account, std::size_t most_bytes) override;

@@ -21,6 +21,8 @@
 #include "dataplane/gateway/websocket/handover.hpp"
 #include "dataplane/gateway/websocket/offer_set.hpp"
 #include "dataplane/gateway/websocket/pacer.hpp"
+#include "dataplane/gateway/websocket/presence.hpp"
+#include "dataplane/gateway/websocket/settlement.hpp"
 #include "sdk/core/engine/common/message.hpp"
 
 namespace sluice::gateway {
@@ -72,6 +74,8 @@ enum class CloseCode : std::uint16_t {
 class FrameSink {
  public:
   virtual void send(std::string_view head, std::string_view payload) = 0;
+  // Sends a WebSocket ping, whose answer causes FrameClient::on_input().
+  virtual void ping() = 0;
   // Nothing is sent or received afterwards.
   virtual void close(CloseCode code) = 0;
   // Returns false while too much output waits for the client.
@@ -94,6 +98,10 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
 
   // Takes the next bytes of a message.
   void take(std::string_view piece, bool is_text, bool ends_message);
+  // Call this when any bytes arrive, including those of WebSocket control frames.
+  void on_input() {
+    if (is_open()) presence_.handle_input();
+  }
   // Call this when the sink has room again.
   void on_room();
   // Call this when the client has closed.
@@ -233,6 +241,8 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   // Logs and destroys one of the client's calls, which cancels it if it is still open.
   void forget(std::uint32_t call);
   void log_running_calls();
+  // Tells the client which of its queued records have an outcome.
+  void report_settled();
   // Returns null if the call gets neither an audit line nor a span.
   std::unique_ptr<CallRecord> record_of(const ClientFrame& frame, const Ask& ask,
                                         const CallTrace& trace) const;
@@ -292,6 +302,8 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   Authentication authentication_;
   OfferSet offers_;
   ClientHandover handover_;
+  ClientPresence presence_;
+  BatchSettlement settlement_;
   std::optional<MemoryCharge> memory_;  // This charge covers `message_` and the unsent parts.
   std::size_t unsent_bytes_ = 0;
   std::string message_;               // An incomplete WebSocket message is collected here.

@@ -133,6 +133,7 @@ void FrameClient::take_call(const ClientFrame& frame) {
     call_log_.add_finished(authentication_.principal(), std::move(*record));
   }
   if (!call) return refuse(number, call.error());
+  if (ask->mode == Mode::kEnqueue) settlement_.add(frame.json["batch"].number().value_or(0));
   if (record && long_call_timer_.due_ns == kNever) long_call_timer_.after(CallLog::kLongCallNs);
   OutgoingCall& asked = asked_[number];
   asked.record = std::move(record);
@@ -201,6 +202,15 @@ void FrameClient::log_running_calls() {
     }
   }
   long_call_timer_.at(std::max(next_ns, now_ns + kMinPauseNs));
+}
+
+void FrameClient::report_settled() {
+  agentlib::Driver& driver = authentication_.agent().driver();
+  const auto batch = settlement_.pop_settled(driver);
+  if (!batch) return;
+  auto json = JsonWriter::object();
+  json.member("settled", *batch).member("unconfirmed", driver.publisher().unconfirmed());
+  send(Kind::kAlive, 0, json.take());
 }
 
 void FrameClient::forget(std::uint32_t call) {

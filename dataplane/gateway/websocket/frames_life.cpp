@@ -35,6 +35,13 @@ FrameClient::FrameClient(Services& services, FrameSink& sink, const IpAddress& f
                 refusal ? refuse(call, *refusal) : send_ready(call);
               }),
       handover_(pool_.clock(), [this] { authentication_.agent().touch(); }),
+      presence_(pool_.clock(), {.send_ping = [this] { sink_.ping(); },
+                                .on_change =
+                                    [this](bool is_absent) {
+                                      if (is_open())
+                                        authentication_.agent().engine().set_absent(is_absent);
+                                    }}),
+      settlement_(pool_.clock(), [this] { authentication_.agent().touch(); }),
       alive_timer_(pool_.clock(), [this] { keep_alive(); }),
       long_call_timer_(pool_.clock(), [this] { log_running_calls(); }),
       stall_timer_(pool_.clock(), [this] { stall(); }),
@@ -119,6 +126,7 @@ void FrameClient::on_admitted() {
   authentication_.agent().engine().options().holds_cancelled_slots = confirms_cancel_;
   admit();
   heard_ns_ = pool_.clock().now_ns();
+  presence_.handle_input();
   send_ready(last_client_call_);
   keep_alive();
 }
@@ -294,6 +302,7 @@ void FrameClient::on_room() {
   if (!is_open()) return;
   // A client that is behind is not read, so its frames may have waited.
   heard_ns_ = pool_.clock().now_ns();
+  presence_.handle_input();
   authentication_.agent().touch();
 }
 
@@ -306,6 +315,12 @@ void FrameClient::on_turn() {
       download(call);
   }
   if (keeps_backlog_) copy_backlog();
+  if (is_open()) {
+    const agentlib::Counters& tally = authentication_.agent().engine().tally();
+    presence_.set_arrivals(tally[agentlib::Counter::kReceived] +
+                           tally[agentlib::Counter::kRefusedStalled]);
+    report_settled();
+  }
   if (const Failure* access_error = authentication_.access_error();
       access_error != nullptr && asked_.empty() && renewal_ == 0)
     return close(*access_error, CloseCode::kGoingAway);

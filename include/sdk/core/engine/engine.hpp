@@ -85,6 +85,8 @@ class Engine {
   }
   // While this is set, the program gets no messages, and requests go to other replicas.
   void set_stalled(bool is_stalled) noexcept { server_.admission().set_stalled(is_stalled); }
+  // Stops confirming one-way messages while their consumer is out of reach.
+  void set_absent(bool is_absent) noexcept { server_.gatekeeper().set_absent(is_absent); }
   // Sends a reply, a chunk of it, or an error, depending on the sluice_flag values.
   ReplyOutcome reply(std::uint64_t request, Payload& payload, std::uint32_t flags,
                      std::uint16_t code = 0) {

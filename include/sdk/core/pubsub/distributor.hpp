@@ -43,6 +43,8 @@ class Distributor {
   bool is_awaited() const noexcept { return awaited_ != 0; }
   // Returns how many deliveries of queued records have gone unconfirmed since the last call.
   std::uint64_t pop_unconfirmed() noexcept { return std::exchange(unconfirmed_, 0); }
+  // Returns the same number without resetting it.
+  std::uint64_t unconfirmed() const noexcept { return unconfirmed_; }
   // Returns whether a Publication has been completed since the last call.
   bool pop_finished() noexcept { return std::exchange(has_finished_, false); }
 

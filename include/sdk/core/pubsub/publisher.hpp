@@ -40,6 +40,8 @@ class Publisher {
   bool is_flushed(std::uint64_t mark) const noexcept { return mark <= flushed_; }
   // Returns how many deliveries of queued records have gone unconfirmed since the last call.
   std::uint64_t pop_unconfirmed() noexcept { return distributor_.pop_unconfirmed(); }
+  // Returns the same number without resetting it.
+  std::uint64_t unconfirmed() const noexcept { return distributor_.unconfirmed(); }
   // How many of these values would have to be looked up now.
   std::size_t count_unknown(SubscriberCache::Texts selectors, std::uint64_t now_ns) {
     return cache_.count_unknown(selectors, now_ns);

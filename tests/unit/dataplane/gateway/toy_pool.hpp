@@ -217,6 +217,7 @@ class Client final : public FrameSink {
   // Sends a frame, and lets the world settle.
   void say(Kind kind, std::uint32_t call, std::string_view json = {}, std::string_view payload = {},
            bool is_last = true) {
+    frames.on_input();
     frames.take(frame_head(kind, is_last, call, json).append(payload), false, true);
     world_.settle();
   }
@@ -241,6 +242,10 @@ class Client final : public FrameSink {
     got.push_back({frame->kind, frame->is_last, frame->call, std::string(head.substr(8)),
                    std::string(payload)});
   }
+  void ping() override {
+    ++pings;
+    if (answers_pings) pong_.after(0);
+  }
   void close(CloseCode code) override { closed = code; }
   bool has_room() const override { return room; }
   void admit(const std::shared_ptr<Account>&, std::size_t) override {}
@@ -250,10 +255,13 @@ class Client final : public FrameSink {
   std::string signals;  // their JSON
   std::optional<CloseCode> closed;
   bool room = true;
+  int pings = 0;
+  bool answers_pings = true;
   bool sends_well = true;  // the gateway has sent only frames, and none after closing
 
  private:
   World& world_;
+  Timer pong_{world_.clock, [this] { frames.on_input(); }};
 
  public:
   FrameClient frames;

@@ -104,6 +104,14 @@ void Gatekeeper::refuse_occupied(const Peer& peer, MessageView frame, std::uint6
       busy_type::kKeepsTurn);
 }
 
+// A sender keeps waiting, because the consumer may only be blocked. A publisher has other
+// subscribers, so it treats this one like any that is full.
+void Gatekeeper::refuse_for_absent(const Peer& peer, FragmentView frame) {
+  const bool is_record = frame.has_records() || frame.is_single_record();
+  transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedStalled,
+                               is_record ? 0 : busy_type::kKeepsTurn);
+}
+
 void Gatekeeper::handle_returned_ticket(Peer& peer, std::uint64_t transfer) {
   requester_of(peer).history.invited_ns = 0;
   admission_.withdraw(peer.id(), transfer);
@@ -152,7 +160,7 @@ bool Gatekeeper::admits(Peer& peer, const Received& in, FragmentView frame, std:
                               packets_between(frame.packet(), history.refused_packet) >= 0;
   update_sender_policy(history.policy, in);
   const bool is_closed = is_closed_to(peer, frame);
-  if (!may_be_refused && !is_closed && !history.policy.needs_free_slot &&
+  if (!may_be_refused && !is_closed && !is_absent_ && !history.policy.needs_free_slot &&
       !is_for_any_member(peer, in.envelope))
     return true;
   const bool has_begun = peer.incoming().has_begun(false, frame.transfer(), 0);
@@ -165,6 +173,7 @@ bool Gatekeeper::admits(Peer& peer, const Received& in, FragmentView frame, std:
                                  Counter::kRefusedClosing, busy_type::kLeaving);
     return false;
   }
+  if (is_absent_ && !is_request(frame)) return refuse_for_absent(peer, frame), false;
   if (may_be_refused) {
     transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedOther);
     return false;
@@ -283,7 +292,7 @@ void Gatekeeper::complete_refusal(RefusalWriter refusal) const noexcept {
 // The room limits a publisher's window, and the backlog steers it to other members of a group.
 void Gatekeeper::write_queue_state(AckWriter ack, std::uint64_t now_ns) noexcept {
   const auto queued = static_cast<std::uint32_t>(handlers_.waiting());
-  const std::uint32_t limit = drain_.is_draining() ? 0 : inputs_.options.max_waiting;
+  const std::uint32_t limit = drain_.is_draining() || is_absent_ ? 0 : inputs_.options.max_waiting;
   ack.set_queue_space(std::min<std::uint32_t>(limit - std::min(limit, queued), UINT16_MAX));
   if (admission_.wait(load<Big64>(inputs_.options.self.bytes.data()).get(), now_ns) != Wait::kNone)
     ack.set_backlog(admission_.is_stalled() ? kStalledQueue : queued);

@@ -43,6 +43,9 @@ class Gatekeeper {
   // Callers remember a replica for a moment after routers have removed it. Their calls to a
   // withdrawn capability are refused during that time, so that they go to another replica.
   void set_withdrawn(std::uint64_t capability, bool is_withdrawn, std::uint64_t now_ns);
+  // A program that passes messages on sets this while their consumer is out of reach. New one-way
+  // messages are then refused, because their confirmation could not be kept.
+  void set_absent(bool is_absent) noexcept { is_absent_ = is_absent; }
   // Returns whether another replica could take the message in place of this one.
   bool is_for_any_member(const Peer& peer, const Envelope& envelope) const noexcept;
 
@@ -78,6 +81,7 @@ class Gatekeeper {
   // Refuses the frame as busy because no handler is free. It is counted as kRefusedStalled if the
   // program is slow, and otherwise as kRefusedPlaces.
   void refuse_occupied(const Peer& peer, MessageView frame, std::uint64_t now_ns);
+  void refuse_for_absent(const Peer& peer, FragmentView frame);
   // Writes how many more messages the agent can queue (none during a drain). If a new
   // message would have to wait, also writes the backlog, or kStalledQueue during a stall.
   void write_queue_state(AckWriter ack, std::uint64_t now_ns) noexcept;
@@ -91,6 +95,7 @@ class Gatekeeper {
   StreamReceiver& streams_;  // is only asked whether a new stream may start
   std::set<std::uint64_t> withdrawn_;  // the first 7 bytes of each capability's id
   std::uint64_t withdrawn_until_ns_ = 0;
+  bool is_absent_ = false;
 };
 
 }  // namespace sluice::agentlib
