@@ -44,6 +44,14 @@ def _default_tls() -> ssl.SSLContext:
     return _tls_for(tuple((path, os.stat(path).st_ctime_ns) for path in (paths.cafile, paths.capath) if path))
 
 
+async def _cancel_all(tasks: set[asyncio.Task[Any]]) -> None:
+    """Repeats the cancellation, because asyncio.wait_for() ignores one that coincides with its result."""
+    while running := [task for task in tasks if not task.done()]:
+        for task in running:
+            task.cancel()
+        await asyncio.wait(running, timeout=TICK_S)
+
+
 class Owner(Protocol):
     """The connector's thread calls these with the lock."""
 
@@ -61,6 +69,9 @@ class Owner(Protocol):
 
     def exiting(self) -> None:
         """The program's own thread calls this, without the lock."""
+
+    def report_unhandled(self) -> None:
+        """The program's own thread calls this last, without the lock."""
 
 
 class _Loop(asyncio.SelectorEventLoop):
@@ -152,13 +163,10 @@ class Connector:
             self.review()
         with contextlib.suppress(asyncio.TimeoutError):
             await asyncio.wait_for(self._gone.wait(), seconds)
-        self._task.cancel()
+        await _cancel_all({self._task})
 
     async def _clean_up(self) -> None:
-        while self._tasks:
-            for task in self._tasks:
-                task.cancel()
-            await asyncio.wait(self._tasks)
+        await _cancel_all(self._tasks)
         await asyncio.sleep(0)  # closes the sockets
 
     # ---- The connection with the agent's own name.
@@ -467,3 +475,5 @@ def _flush() -> None:
         while connector._thread.is_alive() and time.monotonic() < until and \
                 not all(connection.is_flushed for connection in connector.connections):
             time.sleep(0.005)
+    for connector in connectors:
+        connector._owner.report_unhandled()

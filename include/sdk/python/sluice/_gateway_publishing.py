@@ -30,9 +30,10 @@ class Publishing(Asking):
         self._queued: collections.deque[bytes] = collections.deque()
         self._records = Lane(lambda: self._connector.current, self._write_off, self._flush_old_connection)
         self._batches: dict[int, int] = {}  # the number of records in each open call
-        # So many queued records have gone to a gateway, and have been accounted for by a flush or as unconfirmed.
-        self._sent = self._settled = 0
-        self._sent_before_leaving = 0
+        # The same for the batches that a gateway has got, until it reports their outcome.
+        self._unsettled: collections.OrderedDict[int, int] = collections.OrderedDict()
+        self._settled_failures = 0  # The gateway's next flush will include these failed deliveries.
+        self._final_flush_after = 0  # The latest final flush follows this batch.
         self._has_failures = False  # The gateway has reported failed deliveries, which it may still be attempting.
         self._unconfirmed = 0
 
@@ -75,7 +76,7 @@ class Publishing(Asking):
         return count
 
     def _has_open_records(self) -> bool:
-        return bool(self._queued or self._batches) or self._settled < self._sent
+        return bool(self._queued or self._batches or self._unsettled or self._settled_failures)
 
     def _flush_before_close(self, seconds: float) -> None:
         if self._is_closed or not (self._has_open_records() or self._unconfirmed):
@@ -110,9 +111,10 @@ class Publishing(Asking):
 
     def _start(self, call: Call, data: Any, connection: Connection) -> None:
         if call.lane is self._records and connection.is_recent:
-            self._sent += self._batches.get(call.id, 0)
-            if call.fields["mode"] == "flush":
-                call.on_end = functools.partial(self._end_flush, self._sent, "final" in call.fields)
+            if call.id in self._batches:
+                self._unsettled[call.id], call.fields["batch"] = self._batches[call.id], call.id
+            elif call.fields["mode"] == "flush":
+                call.on_end = functools.partial(self._end_flush, self._last_unsettled(), "final" in call.fields)
             elif call.fields["mode"] == "publish":
                 call.on_end = self._end_publish
         super()._start(call, data, connection)
@@ -121,8 +123,8 @@ class Publishing(Asking):
         records, call.on_end = self._batches.pop(call.id), None
         self._queue_room += size
         if isinstance(outcome, Error):
-            self._settled += records if call.connection is not None else 0
-            self._drop_records(records, str(outcome))
+            if self._unsettled.pop(call.id, None) or call.connection is None:
+                self._drop_records(records, str(outcome))
         elif problem := bytes(outcome).decode(errors="replace"):
             self._warn(f"a queued record was dropped: {problem}")
         if self._queued and len(self._batches) < _OPEN_BATCHES and not self._is_closed:
@@ -131,25 +133,35 @@ class Publishing(Asking):
     def _end_publish(self, outcome: Any) -> None:
         self._has_failures |= isinstance(outcome, Error) or bool(json.loads(bytes(outcome)).get("failed"))
 
-    def _end_flush(self, sent_before: int, is_final: bool, outcome: Any) -> None:
+    def _last_unsettled(self) -> int:
+        return next(reversed(self._unsettled), 0)
+
+    def _settle(self, last_batch: int, failures: int) -> None:
+        while self._unsettled and next(iter(self._unsettled)) <= last_batch:
+            self._unsettled.popitem(last=False)
+        self._settled_failures = failures
+        self._has_failures |= failures > 0
+
+    def _end_flush(self, last_batch: int, is_final: bool, outcome: Any) -> None:
         if not isinstance(outcome, Error):
-            self._settled = max(self._settled, sent_before)
+            self._settle(last_batch, 0)
             count = int(bytes(outcome))
             self._unconfirmed += count
             self._has_failures |= count > 0 and not is_final
 
     def _flush_old_connection(self) -> None:
         old = self._records.connection
-        is_needed = self._has_failures or self._sent > max(self._settled, self._sent_before_leaving)
+        is_needed = self._has_failures or self._last_unsettled() > self._final_flush_after
         self._has_failures = False
         if old is not None and not old.is_ending and is_needed:
-            self._sent_before_leaving = self._sent
+            self._final_flush_after = self._last_unsettled()
             self._begin_on_lane(self._records, "flush", b"", final=True)
 
     def _write_off(self) -> None:
         """A flush confirms only the records of its own connection."""
-        count, self._settled = self._sent - self._settled, self._sent
-        self._unconfirmed += count
+        count = sum(self._unsettled.values())
+        self._unconfirmed += count + self._settled_failures
+        self._settle(self._last_unsettled(), 0)
         if count and not self._is_closed:
             log.warning("up to %d queued records may have been lost with the connection to a gateway", count)
 

@@ -252,13 +252,25 @@ class Serving(Events):
                 self._events = collections.deque(event for event in self._events if event[1] != call.id)
             self._emit(EVENT_CANCELLED, call)
 
+    def _count_confirmed(self) -> tuple[int, int]:
+        """Returns how many confirmed messages wait for a handler, and how many are in one."""
+        sends = [call for call in self._accepted.values() if call.fields.get("mode") == "send"]
+        running = sum(call.is_held for call in sends)
+        return len(sends) - running + sum(len(one.copies) for one in self._connector.connections), running
+
+    def report_unhandled(self) -> None:
+        with self._lock:
+            waiting, running = self._count_confirmed()
+        if waiting or running:
+            log.warning("the program is exiting without closing the agent %s; confirmed messages dropped: %d; "
+                        "handlers interrupted: %d", self._connector.name, waiting, running)
+
     def _give_back(self) -> None:
         """Ends all calls to this agent; those that the program has not seen can go to other members."""
         self._connector.offers.is_drained = True
         self._backlog.clear()
-        lost = sum(call.fields.get("mode") == "send" and not call.is_held for call in self._accepted.values())
+        lost = self._count_confirmed()[0]
         for connection in self._connector.connections:
-            lost += len(connection.copies)
             connection.copies.clear()
         if lost:
             self._counters["dropped_closing"] += lost

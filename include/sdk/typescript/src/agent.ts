@@ -82,6 +82,7 @@ export class Agent {
     agent.#checkOptions('connect()', typeof source === 'string' || source instanceof URL ? {} : source);
     agent.#checkOptions('connect()', more ?? {});
     await agent.#gateways.open();
+    agent.#unwatchExit = platform.watchExit?.(() => agent.#exiting());
     return agent;
   }
 
@@ -171,7 +172,6 @@ export class Agent {
   /** Publishes in the background, and never waits. Records are dropped while 64 MiB of them are queued. */
   enqueue(record: Payload, payload?: Payload, options: RecordOptions = {}): void {
     this.#selectors.enqueue(record, payload, options);
-    this.#unwatchExit ??= this.#gateways.platform.watchExit?.(() => this.#exiting());
   }
 
   /** Waits for the queued records. Returns how many deliveries were dropped or not confirmed. */
@@ -257,9 +257,14 @@ export class Agent {
 
   /** Nothing can be sent any more, and no microtask runs. */
   #exiting(): void {
-    if (!this.#selectors.queue.mayHaveLosses) return;
     const {onWarning = (text: string) => console.warn('sluice: %s', text)} = this.#options;
-    onWarning('queued records may have been lost: await flush() or close() before the process exits');
+    if (this.#selectors.queue.mayHaveLosses) {
+      onWarning('queued records may have been lost: await flush() or close() before the process exits');
+    }
+    const {waiting, running} = this.#arrivals.countConfirmed();
+    if (waiting + running === 0) return;
+    onWarning(`the program is exiting without closing the agent ${this.name}; ` +
+      `confirmed messages dropped: ${waiting}; handlers interrupted: ${running}`);
   }
 
   /** @internal */
@@ -342,7 +347,9 @@ export class Agent {
     const call = connection.calls.get(frame.call);
     const isOwn = frame.call % 2 === 1;
     if (frame.kind === Kind.alive) {
-      const {ping, warning, dropped, release, subscription_gaps: gaps} = frame.fields;
+      const {ping, warning, dropped, release, subscription_gaps: gaps, settled, unconfirmed = 0} = frame.fields;
+      const {queue} = this.#selectors;
+      if (settled && connection === queue.lane.connection) queue.settle(settled, unconfirmed);
       if (release) this.#arrivals.inheritBacklog(connection);
       if (gaps) this.#asking.reporter.count('subscription_gaps', gaps);
       if (ping) this.#service.pinged(connection);

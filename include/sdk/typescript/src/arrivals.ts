@@ -46,6 +46,14 @@ export class Arrivals {
     return [...this.service.accepted].filter((call) => call.mode !== 'request' && call.connection !== counting).length;
   }
 
+  /** Returns how many confirmed messages wait for a handler, and how many are in one. */
+  countConfirmed(): {waiting: number; running: number} {
+    const sends = [...this.service.accepted].filter((call) => call.mode === 'send');
+    const running = sends.filter((call) => call.isRunning).length;
+    const copies = this.service.gateways.connections.reduce((sum, one) => sum + one.copies.size, 0);
+    return {waiting: sends.length - running + copies, running};
+  }
+
   /** Repeats itself while the number can change. */
   reportBacklog(): void {
     const connections = this.service.gateways.connections.filter((one) => one.isUp && one.handsOver);

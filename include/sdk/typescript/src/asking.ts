@@ -54,6 +54,7 @@ export interface Purpose {
   mode: string;
   record_bytes?: number;
   final?: true | undefined;
+  batch?: number;
   /** In a call to sluice-jobs, this is the destination that a submission's span names, or '' for no span. */
   tracedAs?: string;
 }
@@ -187,7 +188,7 @@ export class Asking {
         wait_ms: wholeMs(waitMs || undefined), silence_ms: wholeMs(silenceMs || undefined),
         parent: ofParent && followed?.number, record_bytes: purpose.record_bytes, traceparent: context?.traceparent,
         tracestate: context?.tracestate, trace: options.trace ? true : undefined, final: purpose.final,
-        eager: options.eager ? true : undefined});
+        eager: options.eager ? true : undefined, batch: purpose.batch});
       return true;
     };
     if (parts) void this.#upload(call, parts, start, waitMs);

@@ -44,6 +44,8 @@ export interface Fields {
   count?: number;
   broadcast?: string;
   hands_over?: boolean;
+  settled?: number;
+  unconfirmed?: number;
   holds_subscriptions?: boolean;
   release?: boolean;
   handed_over?: boolean;

@@ -23,10 +23,14 @@ export class RecordQueue {
   readonly #batches: Batch[] = [];
   #bytes = 0;
   #open = 0;
-  /** So many queued records have gone to a gateway, and have been accounted for by a flush or as unconfirmed. */
+  /** The number of records in each batch that a gateway has got, until it reports their outcome. */
+  readonly #unsettled = new Map<number, number>();
+  /** The gateway's next flush will include these failed deliveries. */
+  #settledFailures = 0;
+  /** These are the numbers of the latest batch that was created, was sent, and is followed by a final flush. */
+  #created = 0;
   #sent = 0;
-  #settled = 0;
-  #sentBeforeLeaving = 0;
+  #finalFlushAfter = 0;
   #unconfirmed = 0;
   /** The gateway has reported failed deliveries, which it may still be attempting. */
   #hasFailures = false;
@@ -36,7 +40,7 @@ export class RecordQueue {
   constructor(readonly asking: Asking) {}
 
   get isFlushed(): boolean {
-    return this.#bytes === 0 && this.#settled >= this.#sent;
+    return this.#bytes === 0 && this.#unsettled.size === 0 && this.#settledFailures === 0;
   }
 
   /** Whether records are unconfirmed, or have failed without a flush() reporting it. */
@@ -80,11 +84,21 @@ export class RecordQueue {
     this.#hasFailures ||= count > 0;
   }
 
+  /** All deliveries up to this batch have an outcome. */
+  settle(lastBatch: number, failures: number): void {
+    for (const batch of this.#unsettled.keys()) {
+      if (batch > lastBatch) break;
+      this.#unsettled.delete(batch);
+    }
+    this.#settledFailures = failures;
+    this.noteFailures(failures);
+  }
+
   #flush(isFinal: boolean, timeoutMs?: number): Promise<unknown> {
     let sentBefore = 0;
     const started = () => void (sentBefore = this.#sent);
     const answered = (data: Uint8Array) => {
-      this.#settled = Math.max(this.#settled, sentBefore);
+      this.settle(sentBefore, 0);
       const count = Number(decoder.decode(data));
       this.#unconfirmed += count;
       if (!isFinal) this.noteFailures(count);
@@ -108,13 +122,17 @@ export class RecordQueue {
 
   async #transmit({data, bytes, records}: Batch): Promise<void> {
     this.#open += 1;
-    let sent = 0;
-    const started = () => void (this.#sent += sent = records);
-    const failed = (error: unknown) => {
-      this.#settled += sent;
-      this.#drop(records, textOf(error));
+    const batch = ++this.#created;
+    let isSent = false;
+    const started = () => {
+      isSent = true;
+      this.#sent = batch;
+      this.#unsettled.set(batch, records);
     };
-    const problem = await this.asking.inOrder({lane: this.lane, started, failed}, {mode: 'enqueue'},
+    const failed = (error: unknown) => {
+      if (!isSent || this.#unsettled.delete(batch)) this.#drop(records, textOf(error));
+    };
+    const problem = await this.asking.inOrder({lane: this.lane, started, failed}, {mode: 'enqueue', batch},
       data.subarray(0, bytes), {detached: true}).catch(() => EMPTY);
     if (problem.length > 0) this.asking.reporter.warn(`a queued record was dropped: ${decoder.decode(problem)}`);
     this.#open -= 1;
@@ -123,18 +141,18 @@ export class RecordQueue {
   }
 
   #flushOldConnection(): void {
-    const isNeeded = this.#hasFailures || this.#sent > Math.max(this.#settled, this.#sentBeforeLeaving);
+    const isNeeded = this.#hasFailures || (this.#unsettled.size > 0 && this.#sent > this.#finalFlushAfter);
     this.#hasFailures = false;
     if (!this.lane.connection?.isUp || !isNeeded) return;
-    this.#sentBeforeLeaving = this.#sent;
+    this.#finalFlushAfter = this.#sent;
     this.#flush(true).catch(() => undefined);
   }
 
   /** A flush confirms only the records of its own connection. */
   #writeOff(): void {
-    const count = this.#sent - this.#settled;
-    this.#settled = this.#sent;
-    this.#unconfirmed += count;
+    const count = [...this.#unsettled.values()].reduce((sum, records) => sum + records, 0);
+    this.#unconfirmed += count + this.#settledFailures;
+    this.settle(this.#sent, 0);
     if (count === 0 || this.asking.isClosed) return;
     this.asking.reporter.warn(`up to ${count} queued records may have been lost with the connection to a gateway`);
   }

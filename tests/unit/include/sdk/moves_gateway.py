@@ -38,7 +38,7 @@ class ScriptedConnection:
         self.is_up = False
         self.pings = 0
         self._numbers = itertools.count(2, 2)
-        self._messages, self._copies = {}, []
+        self._messages, self._copies, self._batches = {}, [], {}
         self._open = collections.defaultdict(collections.deque)
 
     async def send(self, *frame):
@@ -64,6 +64,8 @@ class ScriptedConnection:
             await self.send(kind, self._open[words[0]].popleft(), None, payload.encode(), True)
         elif verb in ("send", "request", "post", "copy"):
             await self._deliver(verb, words[0], fields_in(words[1:]))
+        elif verb == "settle":
+            await self.send(ALIVE, 0, {"settled": self._batches[words[0]], **fields_in(words[1:])})
         elif verb == "start":
             numbers = [self._number(name) for name in words]
             await self.send(CALL, numbers[0], {"start": self._copies.index(words[0]) + 1, "count": len(words)})
@@ -95,6 +97,7 @@ class ScriptedConnection:
             verb = fields.get("mode", "draining" if "draining" in fields else "offer")
             data = bytes(frame.payload[fields.get("record_bytes", 0):])
             words = payloads_in(data) if verb == "enqueue" else sorted(data.decode().split())
+            self._batches.update(dict.fromkeys(words, fields.get("batch")))
             if "parent" in fields:
                 words += "for", self._messages[fields["parent"]]
             self.final_flushes += fields.get("final", False)
