@@ -9,6 +9,7 @@
 #include "controlplane/api/services/caller.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
+#include "controlplane/api/services/wait_for_kernel.hpp"
 #include "controlplane/state/reload/committer.hpp"
 #include "sluice/base/names.hpp"
 
@@ -120,6 +121,11 @@ sluice::Status check_candidate_name(const std::string& name) {
 grpc::Status ConfigurationService::answer(const Result<Committer::Done>& done,
                                           api::CommitConfigReply& reply) {
   if (!done) return to_grpc(done.error());
+  if (!done->restarting && !wait_for_kernel(control_, subsystems_.host)) {
+    reply.add_notes(
+        "the kernel has not confirmed all addresses and routes yet; check them with `ip address` "
+        "and `ip route`");
+  }
   if (!done->restarting) wait_applied(control_, subsystems_);
   reply.set_restarting(done->restarting);
   reply.set_revision(done->revision);

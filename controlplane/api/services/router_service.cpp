@@ -10,6 +10,7 @@
 #include "controlplane/api/services/health_watch.hpp"
 #include "controlplane/api/services/services.hpp"
 #include "controlplane/api/services/trace_hub.hpp"
+#include "controlplane/api/services/wait_for_kernel.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/routing/host/host.hpp"
 #include "controlplane/routing/link/link.hpp"
@@ -235,6 +236,7 @@ grpc::Status RouterService::ReloadConfig(grpc::ServerContext*, const api::Reload
   });
   const auto applied = outcome.get_future().get();
   if (!applied) return to_grpc(applied.error());
+  wait_for_kernel(control_, subsystems_.host);
   wait_applied(control_, subsystems_);
   // The configuration is already in effect, so a failure to record the tenants is only reported.
   if (auto durable = wait_durable(control_, subsystems_); !durable) {

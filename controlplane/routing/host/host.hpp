@@ -57,6 +57,11 @@ class Host final : public NextHops, public KernelListener {
   // Whether the interface of at least one port exists.
   bool has_interfaces() const { return interfaces_.any(); }
   bool ready() const { return interfaces_.ready(); }
+  // Whether configured addresses or routes are still on their way to the kernel.
+  bool is_changing() const {
+    return has_interfaces() &&
+           (kernel_.is_changing() || interfaces_.is_changing() || routes_.is_due());
+  }
   // One more than the highest index of a port.
   std::size_t port_count() const { return interfaces_.count(); }
   // The index of the port with this host interface.

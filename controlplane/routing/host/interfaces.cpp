@@ -150,6 +150,11 @@ bool HostInterfaces::ready() const {
   return any() && now_ns_ >= settled_ns_;
 }
 
+bool HostInterfaces::is_changing() const {
+  return changed_ ||
+         std::ranges::any_of(ports_, [](const Port& port) { return port.up && !complete(port); });
+}
+
 void HostInterfaces::seen(const InterfaceFact& link) {
   const auto known = port_of(link.ifindex);
   if (known != kNoPort && ports_[known].interface != link.name) gone(link.ifindex);  // renamed

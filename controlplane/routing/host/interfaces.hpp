@@ -85,6 +85,9 @@ class HostInterfaces {
   // Whether all interfaces exist, are up and have their addresses (except those that the kernel
   // refused), or the time to wait for them is over.
   bool ready() const;
+  // Whether an interface that is up still waits for a configured address, or has a change that
+  // take_changed() has not returned yet.
+  bool is_changing() const;
   // Returns whether routes may have changed since the last call.
   bool take_changed() { return std::exchange(changed_, false); }
 

@@ -137,6 +137,8 @@ class Kernel {
   virtual void read_own_routes() = 0;
   // Makes the kernel report everything again, because the router uses more interfaces than before.
   virtual void read_again() = 0;
+  // Whether the kernel has yet to answer a request to change an interface, address or route.
+  virtual bool is_changing() const { return false; }
 };
 
 }  // namespace sluice::controlplane

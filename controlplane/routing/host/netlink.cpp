@@ -353,6 +353,7 @@ void Netlink::probe_neighbor(std::uint32_t ifindex, const IpAddress& address,
 
 void Netlink::acknowledged(Asked what, const netlink::Buffer& request, std::uint32_t sequence) {
   acknowledgements_[sequence] = std::move(what);
+  last_change_ = sequence;
   waiting_.push_back(request);
   schedule_send();
 }

@@ -49,6 +49,8 @@ class Netlink final : public Kernel {
   void remove_route(const InterfaceAddress& to) override;
   void read_own_routes() override { dump(Dump::kOwnRoutes); }
   void read_again() override { dump_everything(); }
+  // The kernel answers in order, and an earlier answer may have been lost.
+  bool is_changing() const override { return acknowledgements_.contains(last_change_); }
 
  private:
   // An interface, or a neighbour at it.
@@ -95,6 +97,7 @@ class Netlink final : public Kernel {
   std::unordered_map<std::uint32_t, RouteSearch> lookups_sent_;  // by sequence
   std::deque<netlink::Buffer> waiting_;                          // other requests, not sent yet
   std::unordered_map<std::uint32_t, Asked> acknowledgements_;
+  std::uint32_t last_change_ = 0;  // the sequence number of the newest of these requests
   // The kernel has confirmed these as the router's. It would replace a route of anybody.
   std::map<InterfaceAddress, OwnRoute> own_routes_;
   netlink::NextHopObjects objects_;

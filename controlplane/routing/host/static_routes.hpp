@@ -32,6 +32,8 @@ class StaticRoutes {
   // Call these when the interfaces or their addresses have changed, and when routes have.
   void check_now() { check_ns_ = 0; }
   void check_soon();
+  // Whether the next tick() may have routes to add or remove.
+  bool is_due() const { return check_ns_ == 0 && !(configured_.empty() && in_kernel_.empty()); }
   // Call this only while the interfaces are ready.
   void tick(std::uint64_t now_ns);
 

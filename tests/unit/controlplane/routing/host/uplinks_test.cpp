@@ -54,6 +54,23 @@ class Uplinks : public ::testing::Test {
   std::uint64_t now_ns_ = 100 * kNsPerSecond;
 };
 
+TEST_F(Uplinks, AChangeLastsUntilTheKernelHasItsAddressesAndRoutes) {
+  pass(50);
+  EXPECT_FALSE(host_.is_changing());
+  host_.set_routing({}, {{far_, ip("10.0.5.2"), {}}});
+  EXPECT_TRUE(host_.is_changing());
+  pass(50);
+  EXPECT_FALSE(host_.is_changing());
+  EXPECT_TRUE(kernel_.routes.contains(far_));
+
+  host_.set_routing({ip("10.9.9.9")}, {});
+  host_.tick(now_ns_ += 50 * kNsPerMs);
+  EXPECT_TRUE(host_.is_changing()) << "the kernel has not reported the address";
+  pass(50);
+  EXPECT_FALSE(host_.is_changing());
+  EXPECT_TRUE(kernel_.routes.empty());
+}
+
 TEST_F(Uplinks, EachNextHopOnAPortIsFollowed) {
   for (const char* host : {"10.50.0.1", "10.50.0.2", "10.50.0.3"})
     answer(host, over({two_, management_, {5, one_.gateway, 3}}));
