@@ -3,12 +3,15 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 #include <utility>
 
 #include "config/change/candidate.hpp"
 #include "config/change/takeover.hpp"
+#include "config/change/yaml_text.hpp"
 #include "config/load/memory_need.hpp"
+#include "config/schema/value.hpp"
 
 namespace sluice::config {
 namespace {
@@ -73,17 +76,41 @@ void note_default_policies(const Config& before, const Config& after,
   }
 }
 
-void note_deleted_tenants(const Config& before, const Config& after,
-                          std::vector<std::string>& notes) {
-  std::set<std::uint16_t> kept;
+// Key files are not read here, so only the name shows that a tenant has one.
+bool has_token_key(const Tenant& tenant) {
+  return !tenant.token_key.empty() || !tenant.token_key_file.empty();
+}
+
+void note_locked_out_tenants(const Config& before, const Config& after,
+                             std::vector<std::string>& notes) {
+  std::map<std::uint16_t, const Tenant*> kept;
   for (const Tenant& tenant : after.tenants)
-    kept.insert(tenant.id);
+    kept.emplace(tenant.id, &tenant);
   for (const Tenant& tenant : before.tenants) {
-    if (!kept.contains(tenant.id))
+    const auto next = kept.find(tenant.id);
+    if (next == kept.end()) {
       notes.push_back(
           fmt::format("all agents and passes of tenant {} stop working; `sluice agent list "
                       "--tenant {}` shows the agents",
                       tenant.name, tenant.id));
+    } else if (has_token_key(tenant) && !has_token_key(*next->second)) {
+      notes.push_back(fmt::format(
+          "tenant {0} loses its key, so its passes and tokens stop working; to keep them, keep "
+          "tenants.{0}.{1}",
+          tenant.name, tenant.token_key_file.empty() ? "token-key" : "token-key-file"));
+    }
+  }
+}
+
+// `config show` hides the keys of a tenant, also those that come from a file.
+void replace_hidden_key(Node& tenant, const std::string& name, char digit) {
+  const auto key = std::ranges::find(tenant.children, name, &Node::key);
+  if (key == tenant.children.end() || key->text != kHidden) return;
+  const Node* const file = tenant.find(name + "-file");
+  if (file != nullptr && !file->text.empty()) {
+    tenant.children.erase(key);
+  } else {
+    key->text.assign(32, digit);
   }
 }
 
@@ -106,6 +133,24 @@ std::vector<std::string> plaintext_tenant_notes(const Config& before, const Conf
   return notes;
 }
 
+bool is_shown_at_commit(const Diagnostic& warning) {
+  return warning.key.starts_with("rules") || warning.key.starts_with("jobs");
+}
+
+Result<std::string> loadable_settings(std::string_view shown_json) {
+  auto document = document_of(shown_json, "the configuration in effect");
+  if (!document) return std::unexpected(document.error());
+  std::erase_if(document->children, [](const Node& section) { return section.key == "added"; });
+  for (Node& section : document->children) {
+    if (section.key != "tenants") continue;
+    for (Node& tenant : section.children) {
+      replace_hidden_key(tenant, "token-key", 'a');
+      replace_hidden_key(tenant, "previous-token-key", 'b');
+    }
+  }
+  return one_line(*document, Form::kFlow);
+}
+
 Result<Effects> effects_of(const std::string& before, const std::string& after,
                            const std::string& file) {
   const auto old_document = document_of(before, file);
@@ -120,7 +165,7 @@ Result<Effects> effects_of(const std::string& before, const std::string& after,
   effects.indirect = indirect_changes(old.config, next.config, effects.changes);
   mark_waiting(old.config, next.config, effects);
   effects.notes = plaintext_tenant_notes(old.config, next.config);
-  note_deleted_tenants(old.config, next.config, effects.notes);
+  note_locked_out_tenants(old.config, next.config, effects.notes);
   note_default_policies(old.config, next.config, effects.notes);
   if (mbuf_data_room(next.config) > mbuf_data_room(old.config)) {
     effects.notes.emplace_back(

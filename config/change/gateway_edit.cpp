@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "config/change/candidate.hpp"
+#include "config/change/gateway_grants.hpp"
 #include "config/change/rewrite.hpp"
 #include "config/schema/table_entry.hpp"
 
@@ -17,13 +18,24 @@ Node gateway_node(const Result<Node>& document) {
   return section != nullptr ? *section : Node();
 }
 
+std::vector<ShownChange> changed_settings(Node before, Node after) {
+  const auto grants = changed_grants(before, after);
+  for (Node* section : {&before, &after}) {
+    [[maybe_unused]] const Status removed = set_grants(*section, {.kind = Node::Kind::kList});
+  }
+  auto changes = shown_changes(before, after, UnknownKeys::kShown, gateway_section());
+  changes.insert(changes.end(), grants.begin(), grants.end());
+  return changes;
+}
+
 }  // namespace
 
 Result<NamedKey> find_gateway_key(std::string_view name) {
   if (name.starts_with("gateway.")) name.remove_prefix(name.find('.') + 1);
   if (name.starts_with("sign-in.grants")) {
     return fail(ErrorCode::kInvalidArgument,
-                "'grants' is a list of maps, which this command cannot change; use an editor");
+                "a grant has no name; add or delete it by its content, as in `sluice gateway add "
+                "sign-in.grants claim=groups has=engineering call=mcp/demo`");
   }
   auto key = find_key(name, {}, false, false, gateway_section());
   if (!key || !key->info->has_keys()) return key;
@@ -86,9 +98,8 @@ Gateway reloadable_gateway(const Gateway& running, Gateway next) {
 }
 
 Effects gateway_effects(std::string_view before, std::string_view after, const std::string& file) {
-  Effects effects{.changes = shown_changes(gateway_node(document_of(before, file)),
-                                           gateway_node(document_of(after, file)),
-                                           UnknownKeys::kShown, gateway_section())};
+  Effects effects{.changes = changed_settings(gateway_node(document_of(before, file)),
+                                              gateway_node(document_of(after, file)))};
   const auto old = parse_gateway(before, file);
   const auto next = parse_gateway(after, file);
   if (!old || !next) return effects;

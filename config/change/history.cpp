@@ -54,6 +54,13 @@ Revision revision_of(std::uint32_t number, Record record) {
           .text = std::move(record.text)};
 }
 
+std::string in_real_folder(const std::string& file) {
+  std::error_code error;
+  if (!fs::is_symlink(file, error)) return behind_links(file);
+  const fs::path link = fs::absolute(file, error);
+  return behind_links(link.parent_path()) / link.filename();
+}
+
 }  // namespace
 
 std::unexpected<Error> History::no_folder(int error) const {
@@ -65,7 +72,7 @@ std::unexpected<Error> History::no_folder(int error) const {
 }
 
 History::History(const std::string& file)
-    : file_(behind_links(file)), folder_(file_ + ".history") {}
+    : name_(in_real_folder(file)), file_(behind_links(file)), folder_(file_ + ".history") {}
 
 std::string History::path_of(std::uint32_t number) const {
   return fmt::format("{}/{}", folder_, number);
@@ -105,6 +112,13 @@ std::vector<std::uint32_t> History::numbers() const {
   }
   std::ranges::sort(numbers);
   return numbers;
+}
+
+std::vector<std::uint32_t> History::newest(std::size_t count) const {
+  auto all = numbers();
+  std::ranges::reverse(all);
+  all.resize(std::min(all.size(), count));
+  return all;
 }
 
 std::vector<Revision> History::list() const {

@@ -51,7 +51,8 @@ class History {
   // Opens the history of this configuration file, which need not exist. Keeps symbolic links.
   explicit History(const std::string& file);
 
-  const std::string& file() const noexcept { return file_; }
+  // If the file is a symbolic link, this is the link, because relative paths start beside it.
+  const std::string& file() const noexcept { return name_; }
   const std::string& folder() const noexcept { return folder_; }
   // Creates the directory, waits for other programs, and finishes the step of a program that was
   // killed. kTimeout: another program holds the lock for too long.
@@ -59,6 +60,7 @@ class History {
 
   Result<std::string> text() const;    // of the file; empty if there is none
   std::vector<Revision> list() const;  // newest first, without their texts
+  std::vector<std::uint32_t> newest(std::size_t count) const;  // the numbers of revisions
   Result<Revision> read(std::uint32_t number) const;
   std::optional<Trial> trial() const;
 
@@ -107,7 +109,8 @@ class History {
                           std::uint64_t until_ns) const;
   std::optional<std::uint32_t> return_without_room(const std::string& text) const;
 
-  std::string file_;
+  std::string name_;
+  std::string file_;  // behind symbolic links
   std::string folder_;
 };
 

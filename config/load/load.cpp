@@ -300,6 +300,10 @@ Checked check_as_sealed(const std::string& path, Seal at_least) {
   return check_file(path, Files::kRead, at_least);
 }
 
+Checked check_text_as_sealed(std::string_view text, const std::string& filename, Seal at_least) {
+  return check_with(text, filename, Files::kRead, {}, at_least);
+}
+
 Result<Config> as_result(Checked checked) {
   if (checked.ok()) return std::move(checked.config);
   return fail(ErrorCode::kInvalidArgument, joined(checked), ErrorSource::kConfig);

@@ -4,11 +4,10 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <filesystem>
 #include <iterator>
-#include <system_error>
 #include <utility>
 
+#include "config/change/effects.hpp"
 #include "config/load/running_rules.hpp"
 #include "config/process/log.hpp"
 #include "sluice/base/clock.hpp"
@@ -40,14 +39,6 @@ Result<CheckedConfig> check_with_files(const std::string& text, const std::strin
                        .warnings = std::move(warnings),
                        .text = id_of_name(text),
                        .read_ns = read_ns};
-}
-
-bool in_same_folder(const std::string& one, const std::string& other) {
-  std::error_code ignored;
-  const auto folder_of = [&](const std::string& file) {
-    return std::filesystem::absolute(file, ignored).parent_path();
-  };
-  return std::filesystem::equivalent(folder_of(one), folder_of(other), ignored);
 }
 
 }  // namespace
@@ -94,10 +85,10 @@ Result<Committer::Done> Committer::commit(const std::string& name, const Wish& w
                                 .by = wish.by,
                                 .how = "commit",
                                 .comment = wish.comment,
-                                .text = std::move(candidate->text)},
+                                .text = candidate->text},
                    .confirm_within = wish.confirm_within,
                    .restart = wish.restart});
-  if (done) config::drop_candidate(history, name);
+  if (done) config::retire_candidate(history, *candidate, name);
   return done;
 }
 
@@ -159,8 +150,7 @@ Result<Committer::Done> Committer::put(config::History& history, const Wish& wis
   auto notes = router_.check(checked->config);
   if (!notes) return std::unexpected(notes.error());
   for (const config::Diagnostic& warning : checked->warnings)
-    if (warning.key.starts_with("rules") || warning.key.starts_with("jobs"))
-      notes->push_back(warning.key + ": " + warning.message);
+    if (config::is_shown_at_commit(warning)) notes->push_back(warning.key + ": " + warning.message);
   if (wish.allows) {
     if (auto ok = wish.allows(checked->config, *notes); !ok) return std::unexpected(ok.error());
   }
@@ -172,10 +162,7 @@ Result<Committer::Done> Committer::put(config::History& history, const Wish& wis
     if (!number) return fail(Error(number.error()), "nothing was changed");
     done.revision = *number;
   }
-  // The router looks for relative paths beside its name of the file, which may be a symbolic link.
-  std::optional<CheckedConfig> handed = std::move(*checked);
-  if (!in_same_folder(file_, history.file())) handed.reset();
-  auto differences = router_.reload(std::move(handed));
+  auto differences = router_.reload(std::move(*checked));
   if (!differences) {
     if (done.revision == 0) return std::unexpected(differences.error());
     const auto undone = history.undo(done.revision, *old);
@@ -229,7 +216,6 @@ void Committer::wake() {
 }
 
 void Committer::watch(const std::stop_token& stop) {
-  const config::History history(file_);
   std::chrono::seconds retry = kRetry;
   while (!stop.stop_requested()) {
     std::chrono::nanoseconds wait = kLongestWait;
@@ -238,7 +224,7 @@ void Committer::watch(const std::stop_token& stop) {
       retry = std::min(2 * retry, kLongestRetry);
     } else {
       retry = kRetry;
-      const auto trial = history.trial();
+      const auto trial = config::History(file_).trial();  // a link may lead elsewhere by now
       if (trial) wait = std::clamp(std::chrono::nanoseconds(trial->left_ns), {}, wait);
     }
     std::unique_lock lock(mutex_);

@@ -129,9 +129,13 @@ TEST_F(CommitterTest, ARouterWhoseFileIsALinkFromElsewhereReadsTheFilesBesideThe
   std::filesystem::create_directory(folder_ + "/etc");
   std::filesystem::create_symlink(file(), folder_ + "/etc/sluice.yaml");
   open(folder_ + "/etc/sluice.yaml");
-  ASSERT_EQ(commit(kNew), "");
-  EXPECT_EQ(loaded_, kNew);
-  EXPECT_FALSE(handed_);
+  std::ofstream(folder_ + "/etc/fleet") << "a/b/c/d 1 10.0.0.2:7601\n";
+  const std::string text = kOld + "tenants: [{id: 1, name: t}]\nagents-file: fleet\n";
+  ASSERT_EQ(commit(text), "");
+  EXPECT_EQ(loaded_, text);
+  ASSERT_TRUE(handed_);
+  EXPECT_EQ(handed_->config.file_agents.size(), 1U);
+  EXPECT_TRUE(std::filesystem::is_symlink(folder_ + "/etc/sluice.yaml"));
 }
 
 TEST_F(CommitterTest, WhatIsRefusedChangesNothing) {
