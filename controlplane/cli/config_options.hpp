@@ -33,6 +33,11 @@ inline constexpr Parameter kNewFile[] = {
     {"FILE", Kind::kFile,
      "file that contains the whole new configuration; -: standard input; to apply the changes of "
      "'config set', use 'sluice config commit' instead"}};
+inline constexpr Parameter kCheckedFile[] = {
+    {"FILE", Kind::kFile,
+     "configuration file to check; -: standard input; the control plane need not be running; "
+     "default: the control plane's configuration file",
+     true}};
 inline constexpr Parameter kRevision[] = {
     {"REVISION", Kind::kNumber, "number in `sluice config history`; default: the previous one",
      true}};
@@ -45,17 +50,23 @@ inline constexpr Parameter kGatewayValues[] = {
      "only commas separate the items of a list"},
     kSetKey[1]};
 inline constexpr Parameter kGatewayItems[] = {
-    {"KEY", Kind::kConfigKey, "a list such as sign-in.blocked or origins"},
-    {"VALUE", Kind::kConfigValue, "items of the list", true, true}};
+    {"KEY", Kind::kConfigKey, "a list such as sign-in.blocked, sign-in.grants or origins"},
+    {"VALUE", Kind::kConfigValue,
+     "items of the list; for sign-in.grants: claim=NAME has=VALUE call=PATTERNS tools=TOOLS, where "
+     "'delete' without call and tools deletes the whole grant",
+     true, true}};
+inline constexpr Parameter kNewGatewayFile[] = {
+    {"FILE", Kind::kFile, "file that contains the whole new gateway.yaml; -: standard input"}};
 inline constexpr Parameter kGatewayNames[] = {
     {"KEY", Kind::kConfigKey, "setting to reset, such as limits.agents", false, true}};
 inline constexpr Option kGatewayOptions[] = {
     {"file", "FILE", Form::kValue, Kind::kFile,
      "the gateway's configuration; default: gateway.yaml beside the file that SLUICE_CONFIG names, "
      "or /etc/sluice/gateway.yaml"}};
-inline constexpr Option kGatewayEditOptions[] = {
-    kGatewayOptions[0],
-    {"dry-run", "", Form::kFlag, Kind::kText, "show the changes without writing the file"}};
+inline constexpr Option kPreview{"dry-run", "", Form::kFlag, Kind::kText,
+                                 "show the changes without writing the file"};
+inline constexpr Option kGatewayEditOptions[] = {kGatewayOptions[0], kPreview};
+inline constexpr Option kGatewayItemOptions[] = {kGatewayOptions[0], kPreview, kIdempotent};
 
 inline constexpr Option kCheckOptions[] = {
     {"seal", "MODE", Form::kValue, Kind::kSeal,
@@ -76,7 +87,7 @@ inline constexpr Option kCommitOptions[] = {
     kComment,
     kRestart,
     {"all", "", Form::kFlag, Kind::kText, "also commit the changes of other users"}};
-inline constexpr Option kApplyOptions[] = {kConfirm, kComment, kRestart};
+inline constexpr Option kApplyOptions[] = {kConfirm, kComment, kRestart, kPreview};
 inline constexpr Option kPortSwitchOptions[] = {kConfirm, kComment};
 inline constexpr Option kRollbackOptions[] = {kConfirm,
                                               kComment,

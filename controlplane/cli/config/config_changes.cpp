@@ -56,9 +56,13 @@ std::string text_of(const config::Effects& effects, const Paint& paint, std::str
   return text;
 }
 
-void write_json(const config::Effects& effects, JsonWriter& json) {
+void write_json_without_notes(const config::Effects& effects, JsonWriter& json) {
   write_changes("changes", effects.changes, json);
   write_changes("indirect", effects.indirect, json);
+}
+
+void write_json(const config::Effects& effects, JsonWriter& json) {
+  write_json_without_notes(effects, json);
   json.list("notes", effects.notes);
 }
 
@@ -88,6 +92,20 @@ std::string difference_lines(const Differences& differences, const std::string& 
                               printable(difference.restart()));
   }
   return text;
+}
+
+Error in_given_file(const Error& error, const std::string& file, const std::string& given) {
+  const std::string name = given == "-" ? "standard input" : given;
+  std::string text = error.message();
+  const std::string place = file + ":";
+  for (auto at = text.find(place); at != std::string::npos; at = text.find(place, at + 1)) {
+    const auto line = at + place.size();
+    if (line < text.size() && text[line] >= '0' && text[line] <= '9') {
+      text.replace(at, file.size(), name);
+      at += name.size();  // which can contain the name of the file
+    }
+  }
+  return {error.code(), std::move(text), error.source(), error.retryable()};
 }
 
 std::string error_in_file(const api::ConfigStateReply& state) {

@@ -23,6 +23,7 @@ std::string when_effective(std::string_view restart, std::string_view also_resta
 std::string text_of(const config::Effects& effects, const Paint& paint,
                     std::string_view live = "at once");
 void write_json(const config::Effects& effects, JsonWriter& json);
+void write_json_without_notes(const config::Effects& effects, JsonWriter& json);
 
 // Converts a key from the control plane's form with an index, "ports[0].mtu", to the form with the
 // item's name, "ports.left.mtu". Reads the name from the configuration file; returns the key
@@ -33,6 +34,8 @@ using Differences = google::protobuf::RepeatedPtrField<api::ConfigDifference>;
 // `restarting`: the processes that it waits for are restarting already.
 std::string difference_lines(const Differences& differences, const std::string& file,
                              bool restarting = false);
+// Errors in a text name the file that it shall replace; the user knows it by the name `given`.
+Error in_given_file(const Error& error, const std::string& file, const std::string& given);
 // Why the configuration file, which has changed since the router loaded it, cannot be loaded. Empty
 // if it can, or if this user cannot read it.
 std::string error_in_file(const api::ConfigStateReply& state);

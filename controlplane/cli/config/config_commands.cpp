@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <chrono>
+#include <optional>
 #include <system_error>
 
 #include "config/change/lost_agents.hpp"
@@ -16,9 +17,11 @@
 #include "config/seal.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/config/router_network.hpp"
+#include "controlplane/cli/config/this_router.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -82,14 +85,19 @@ void fill(const std::vector<config::Diagnostic>& from,
 struct StartDiagnostics {
   std::vector<config::Diagnostic> all;
   bool prevent_start = false;
+  std::vector<std::string> unopened;  // the problems of ports that the dataplane starts without
 };
 
-// Returns the problems that the dataplane would have at a start with this file on this machine.
-StartDiagnostics start_diagnostics(const Context& c, const std::string& file) {
+std::string text_in(const std::string& file) {
+  return config::read_file(file, config::kMaxFileBytes).value_or("");
+}
+
+// Returns the problems that the dataplane would have at a start with this text on this machine.
+StartDiagnostics start_diagnostics(const Context& c, const std::string& file,
+                                   const std::string& text) {
   StartDiagnostics found;
-  const auto text = config::read_file(file, config::kMaxFileBytes);
+  if (text.empty()) return found;
   const RouterNetwork network(c.client.socket());
-  if (!text) return found;
   const auto add = [&](const std::string& effect, const std::vector<std::string>& problems) {
     for (const auto& problem : problems) {
       // The interfaces seen here may be those of another namespace.
@@ -97,11 +105,25 @@ StartDiagnostics start_diagnostics(const Context& c, const std::string& file) {
       found.all.push_back({file, 0, 0, {}, effect + problem});
     }
   };
-  const auto problems = config::problems_at_start(*text);
+  const auto problems = config::problems_at_start(text);
   add("sluice-dataplane could not start here: ", problems.obstacles);
   found.prevent_start = !found.all.empty();
   add("sluice-dataplane would start without a device of ", problems.unopened);
+  if (network.is_reached()) found.unopened = problems.unopened;
   return found;
+}
+
+// This is the rule of a commit: only a device that the running router lacks already may be missing.
+bool loses_device(Context& c, const std::vector<std::string>& unopened) {
+  if (unopened.empty()) return false;
+  const auto in_effect = settings_in_effect(c.client);
+  if (!in_effect) return false;
+  const RouterNetwork network(c.client.socket());
+  const auto known = config::problems_at_start(*in_effect);
+  return std::ranges::any_of(unopened, [&](const std::string& problem) {
+    return std::ranges::count(known.unopened, problem) == 0 &&
+           std::ranges::count(known.obstacles, problem) == 0;
+  });
 }
 
 bool names_unknown_interface(const Context& c, const config::Config& config) {
@@ -117,10 +139,13 @@ bool names_unknown_interface(const Context& c, const config::Config& config) {
 // Checks a file on this machine; no control plane needs to run. What the machine lacks is only a
 // warning: it may still change before the start, or the file is for another machine. But a device
 // that is only a word, and no interface here, is most likely misspelt.
-api::CheckConfigReply check_here(const Context& c, const std::string& file) {
+api::CheckConfigReply check_here(const Context& c, const std::string& file,
+                                 const std::optional<std::string>& piped = std::nullopt) {
   const std::string seal = c.args.text("seal");
-  const auto checked = config::with_sizes_required(
-      config::check_as_sealed(file, config::parse_seal(seal).value_or(Seal::kOff)));
+  const Seal at_least = config::parse_seal(seal).value_or(Seal::kOff);
+  const auto checked =
+      config::with_sizes_required(piped ? config::check_text_as_sealed(*piped, file, at_least)
+                                        : config::check_as_sealed(file, at_least));
   api::CheckConfigReply reply;
   reply.set_seal(seal);
   reply.set_ok(checked.ok());
@@ -129,7 +154,7 @@ api::CheckConfigReply check_here(const Context& c, const std::string& file) {
   fill(checked.diagnostics, *reply.mutable_diagnostics());
   fill(checked.warnings, *reply.mutable_warnings());
   if (!reply.ok()) return reply;
-  const auto obstacles = start_diagnostics(c, file).all;
+  const auto obstacles = start_diagnostics(c, file, piped ? *piped : text_in(file)).all;
   reply.set_ok(obstacles.empty() || !names_unknown_interface(c, checked.config));
   fill(obstacles, reply.ok() ? *reply.mutable_warnings() : *reply.mutable_diagnostics());
   return reply;
@@ -144,8 +169,8 @@ Result<api::CheckConfigReply> check_running(Context& c) {
     return fail(ErrorCode::kUnsupported,
                 "the router's release does not support end-to-end encryption; upgrade it");
   if (!reply || !reply->ok()) return reply;
-  const auto found = start_diagnostics(c, reply->file());
-  reply->set_ok(!found.prevent_start);
+  const auto found = start_diagnostics(c, reply->file(), text_in(reply->file()));
+  reply->set_ok(!found.prevent_start && !loses_device(c, found.unopened));
   fill(found.all, reply->ok() ? *reply->mutable_warnings() : *reply->mutable_diagnostics());
   return reply;
 }
@@ -178,8 +203,16 @@ Outcome check_usual_file(Context& c, Error unreachable) {
 }  // namespace
 
 Outcome config_check(Context& c) {
+  std::string file = c.args.text("FILE");
+  std::optional<std::string> piped;
+  if (file == "-") {
+    auto text = read_text(file, config::kMaxFileBytes);
+    if (!text) return fail(text.error().code(), text.error().message(), ErrorSource::kConfig);
+    piped = std::move(*text);
+    file = "standard input";
+  }
   const Result<api::CheckConfigReply> reply =
-      c.args.has("FILE") ? check_here(c, c.args.text("FILE")) : check_running(c);
+      c.args.has("FILE") ? check_here(c, file, piped) : check_running(c);
   if (!reply) return check_usual_file(c, reply.error());
   auto shown = show(c, reply, render_check);
   return shown && !reply->ok() ? Outcome(kFailed) : shown;
@@ -190,7 +223,7 @@ Outcome config_reload(Context& c) {
   const Result<api::ReloadConfigReply> reply = c.client.call(api::ReloadConfigRequest{});
   auto shown = show(c, reply, render_reload);
   if (shown && reply) {
-    const auto found = start_diagnostics(c, reply->file());
+    const auto found = start_diagnostics(c, reply->file(), text_in(reply->file()));
     for (const auto& obstacle : found.all)
       c.environment.err(fmt::format("warning: {}\n", printable(to_string(obstacle))));
   }

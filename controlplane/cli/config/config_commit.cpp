@@ -1,4 +1,4 @@
-// config commit, confirm, rollback, apply. A running control plane does the work, so that
+// config commit, confirm, rollback. A running control plane does the work, so that
 // it can also roll back unconfirmed changes; without one, only the file changes.
 #include <fmt/format.h>
 #include <unistd.h>
@@ -14,10 +14,8 @@
 #include "controlplane/cli/config/config_commit.hpp"
 #include "controlplane/cli/config/this_router.hpp"
 #include "controlplane/cli/shell/context.hpp"
-#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/clock.hpp"
-#include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -27,23 +25,8 @@ using config::History;
 // Reading agents files and restarting can take longer than other calls.
 constexpr std::chrono::seconds kCommitTakes{60};
 
-std::string render_commit(const api::CommitConfigReply& r, const Paint& paint) {
-  if (r.revision() == 0 && r.differences().empty())
-    return fmt::format("{}: nothing changed\n", printable(r.file()));
-  std::string text =
-      r.revision() == 0 ? fmt::format("{} is in effect\n", printable(r.file()))
-                        : fmt::format("revision {} is {}\n", r.revision(), paint.good("in effect"));
-  text += difference_lines(r.differences(), r.file(), r.restarting());
-  for (const auto& note : r.notes())
-    text += fmt::format("{}: {}\n", paint.warn("warning"), reworded(note));
-  if (r.confirm_by_ns() != 0) {
-    text += paint.warn(fmt::format("run `sluice config confirm` by {}; otherwise the previous "
-                                   "configuration is restored",
-                                   time_text(r.confirm_by_ns()))) +
-            "\n";
-  }
-  return text;
-}
+// Bounds how often commit_edit() starts again because another command has changed the file.
+constexpr int kCommitTries = 50;
 
 void fill_author(const Context& c, api::ConfigAuthor& author) {
   author.set_name(kernel_user());  // for control planes of earlier releases
@@ -54,49 +37,32 @@ std::uint64_t confirm_within(const Context& c) {
   return c.args.has("confirm") ? static_cast<std::uint64_t>(c.args.duration("confirm").count()) : 0;
 }
 
-Status not_running(const Context& c) {
-  if (!c.args.has("confirm")) return {};
-  return fail(ErrorCode::kUnavailable,
-              "--confirm needs a running control plane, which rolls the change back; start it, or "
-              "omit --confirm",
-              ErrorSource::kRemote);
-}
-
-void print_written(Context& c, const History& history, std::uint32_t revision) {
-  api::CommitConfigReply reply;
-  reply.set_revision(revision);
-  reply.set_file(history.file());
-  c.print(JsonWriter().value(reply).take());
-}
-
 // Used if no control plane is running: checks the text and writes the file.
-Outcome write_file(Context& c, History& history, std::string text, std::string how) {
-  if (auto ok = not_running(c); !ok) return std::unexpected(ok.error());
+Outcome write_file(Context& c, History& history, std::string text, std::string how,
+                   CommitReport report) {
+  if (auto ok = check_without_router(c); !ok) return std::unexpected(ok.error());
   const auto valid = config::as_result(
       config::with_sizes_required(config::check_text(text, history.file(), config::Files::kRead)));
   if (!valid) return std::unexpected(valid.error());
-  if (history.text() == text && !history.trial()) {
-    if (c.json) {
-      print_written(c, history, 0);
-    } else {
-      c.print(fmt::format("{}: nothing changed\n", history.file()));
-    }
-    return kDone;
+  report.reply.set_file(history.file());
+  report.is_running = false;
+  report.changed = history.text() != text || history.trial();
+  if (report.changed) {
+    const auto number = history.replace({.revision = {.time_ns = realtime_ns(),
+                                                      .by = kernel_user(),
+                                                      .how = std::move(how),
+                                                      .comment = c.args.text("comment"),
+                                                      .text = std::move(text)}});
+    if (!number) return fail(Error(number.error()), "nothing was changed");
+    report.reply.set_revision(*number);
   }
-  const auto number = history.replace({.revision = {.time_ns = realtime_ns(),
-                                                    .by = kernel_user(),
-                                                    .how = std::move(how),
-                                                    .comment = c.args.text("comment"),
-                                                    .text = std::move(text)}});
-  if (!number) return fail(Error(number.error()), "nothing was changed");
-  if (c.json) {
-    print_written(c, history, *number);
-    return kDone;
+  print_report(c, report);
+  if (report.changed && !c.json) {
+    c.print(fmt::format("Start the router: {}\n",
+                        valid->router.kernel
+                            ? "systemctl enable --now sluice-dataplane sluice-controlplane"
+                            : "sluice dev"));
   }
-  c.print(fmt::format("revision {} is in {}\nStart the router: {}\n", *number, history.file(),
-                      valid->router.kernel
-                          ? "systemctl enable --now sluice-dataplane sluice-controlplane"
-                          : "sluice dev"));
   return kDone;
 }
 
@@ -135,23 +101,28 @@ Outcome wait_for_restart(Context& c, const api::CommitConfigReply& committed) {
 
 // Lets the control plane commit or roll back.
 template <class Request>
-Outcome let_commit(Context& c, Request request) {
+Outcome let_commit(Context& c, Request request, CommitReport report) {
   request.set_confirm_within_ns(confirm_within(c));
   request.set_restart(c.args.has("restart"));
   fill_author(c, *request.mutable_author());
   c.client.set_timeout(
       std::max<std::chrono::nanoseconds>(c.args.duration("timeout"), kCommitTakes));
-  const Result<api::CommitConfigReply> reply = c.client.call(request);
-  auto shown = show(c, reply, render_commit);
-  return shown && reply->restarting() ? wait_for_restart(c, *reply) : shown;
+  Result<api::CommitConfigReply> reply = c.client.call(request);
+  if (!reply) return std::unexpected(reply.error());
+  report.reply = std::move(*reply);
+  // The differences also list keys that were already waiting for a restart.
+  report.changed = report.changed || report.reply.revision() != 0 || report.reply.restarting() ||
+                   std::ranges::any_of(report.reply.differences(), &api::ConfigDifference::live);
+  print_report(c, report);
+  return report.reply.restarting() ? wait_for_restart(c, report.reply) : kDone;
 }
 
 // Refuses to commit changes of other users, who may not have finished.
 Status check_others(const Context& c, const config::Candidate& candidate) {
   const std::string me = author_name();
-  const auto person = [](std::string_view author) { return author.substr(0, author.find(" on ")); };
-  const auto other = std::ranges::find_if(
-      candidate.by, [&](const std::string& author) { return person(author) != person(me); });
+  const auto other = std::ranges::find_if(candidate.by, [&](const std::string& author) {
+    return config::user_of(author) != config::user_of(me);
+  });
   if (other == candidate.by.end() || c.args.has("all")) return {};
   return fail(ErrorCode::kAlreadyExists,
               fmt::format("the candidate configuration also contains changes by {}; `sluice config "
@@ -159,7 +130,8 @@ Status check_others(const Context& c, const config::Candidate& candidate) {
                           printable(*other)));
 }
 
-Outcome commit_candidate(Context& c, const ThisRouter& router, const std::string& name) {
+Outcome commit_candidate(Context& c, const ThisRouter& router, const std::string& name,
+                         Detail detail) {
   History history(router.file);
   if (router.is_running) {
     const auto wanted = config::read_candidate(history, name);
@@ -168,7 +140,7 @@ Outcome commit_candidate(Context& c, const ThisRouter& router, const std::string
       return fail(ok.error(), "nothing was changed, and the router is still running");
     api::CommitConfigRequest request;
     request.set_candidate(name);
-    return let_commit(c, std::move(request));
+    return let_commit(c, std::move(request), expected_report(c, router, *wanted, detail));
   }
   const auto lock = history.lock();
   if (!lock) return std::unexpected(lock.error());
@@ -181,44 +153,82 @@ Outcome commit_candidate(Context& c, const ThisRouter& router, const std::string
                             "config merge` applies the candidate's changes to it",
                             history.file()));
   }
-  auto done = write_file(c, history, std::move(candidate->text), "commit");
-  if (done) config::drop_candidate(history, name);
+  auto done = write_file(c, history, candidate->text, "commit",
+                         expected_report(c, router, *candidate, detail));
+  if (done) config::retire_candidate(history, *candidate, name);
   return done;
 }
 
-// Errors in a text name the file that it shall replace; the user knows it by the name `given`.
-Error in_given_file(const Error& error, const std::string& file, const std::string& given) {
-  std::string text = error.message();
-  const std::string place = file + ":";
-  for (auto at = text.find(place); at != std::string::npos; at = text.find(place, at + 1)) {
-    const auto line = at + place.size();
-    if (line < text.size() && text[line] >= '0' && text[line] <= '9') {
-      text.replace(at, file.size(), given);
-      at += given.size();  // which can contain the name of the file
-    }
+Status write_own_candidate(History& history, const std::string& name, const ConfigEdit& edit) {
+  const auto lock = history.lock();
+  if (!lock) return std::unexpected(lock.error());
+  const auto present = history.text();
+  if (!present) return std::unexpected(present.error());
+  const auto text = edit(*present);
+  if (!text) return std::unexpected(text.error());
+  const config::Candidate candidate{.base = *present, .stem = *text, .text = *text, .by = {}};
+  return write_candidate(history, candidate, name);
+}
+
+// The lock also waits for a commit that is just deleting the candidate.
+bool was_committed_by_another_task(History& history) {
+  if (::access(history.folder().c_str(), W_OK) != 0) return false;
+  const auto lock = history.lock();
+  return lock && config::claim_committed_edit(history, author_name());
+}
+
+Outcome commit_without_candidate(Context& c, const ThisRouter& router) {
+  History history(router.file);
+  if (const auto trial = history.trial()) {
+    return fail(ErrorCode::kNotFound,
+                fmt::format("there is nothing to commit, but revision {} has not been confirmed "
+                            "yet: `sluice config confirm` keeps it",
+                            trial->revision));
   }
-  return {error.code(), std::move(text), error.source(), error.retryable()};
+  const auto same_text = [](const std::string& present) { return present; };
+  if (c.args.has("confirm")) return commit_edit(c, router, same_text);  // tries edited files
+  if (const auto notices = edited_named_files(c.client); !notices.empty())
+    return fail(ErrorCode::kNotFound, "there is nothing to commit, but " + notices.front());
+  // Like the other task's commit, this one returns when the change is in effect.
+  if (was_committed_by_another_task(history)) return commit_edit(c, router, same_text);
+  return fail(ErrorCode::kNotFound,
+              "there is nothing to commit; `sluice config set` and `add` start a change, and "
+              "`sluice config history` shows what others have committed");
+}
+
+// The rejected value may come from an earlier command, and blocks every later commit.
+Error with_way_out(const Error& error, const std::string& file) {
+  if (error.code() != ErrorCode::kInvalidArgument) return error;
+  return {error.code(),
+          in_given_file(error, file, "the candidate").message() +
+              "\nthe candidate keeps its changes: `sluice config diff` shows them, and `sluice "
+              "config discard` deletes them",
+          error.source()};
 }
 
 }  // namespace
 
-Outcome commit_edit(Context& c, const ThisRouter& router, const ConfigEdit& edit) {
+Status check_without_router(const Context& c) {
+  if (!c.args.has("confirm")) return {};
+  return fail(ErrorCode::kUnavailable,
+              "--confirm needs a running control plane, which rolls the change back; start it, or "
+              "omit --confirm",
+              ErrorSource::kRemote);
+}
+
+Outcome commit_edit(Context& c, const ThisRouter& router, const ConfigEdit& edit, Detail detail) {
   History history(router.file);
   const std::string name = fmt::format("applied-{}", ::getpid());
-  {
-    const auto lock = history.lock();
-    if (!lock) return std::unexpected(lock.error());
-    const auto present = history.text();
-    if (!present) return std::unexpected(present.error());
-    const auto text = edit(*present);
-    if (!text) return std::unexpected(text.error());
-    const config::Candidate candidate{.base = *present, .stem = *text, .text = *text, .by = {}};
-    if (auto ok = write_candidate(history, candidate, name); !ok)
-      return std::unexpected(ok.error());
+  for (int tries = 1;; ++tries) {
+    if (auto ok = write_own_candidate(history, name, edit); !ok) return std::unexpected(ok.error());
+    auto done = commit_candidate(c, router, name, detail);
+    config::drop_candidate(history, name);
+    const bool was_overtaken = !done && done.error().code() == ErrorCode::kAlreadyExists &&
+                               done.error().message().contains("sluice config merge");
+    if (!was_overtaken) return done;
+    if (tries == kCommitTries)
+      return fail(ErrorCode::kTimeout, "other commands keep changing the configuration; try again");
   }
-  auto done = commit_candidate(c, router, name);
-  config::drop_candidate(history, name);
-  return done;
 }
 
 Outcome config_commit(Context& c) {
@@ -226,38 +236,16 @@ Outcome config_commit(Context& c) {
   if (!router) return std::unexpected(router.error());
   const History history(router->file);
   const auto candidate = config::read_candidate(history);
-  if (!candidate && candidate.error().code() == ErrorCode::kNotFound) {
-    if (const auto trial = history.trial()) {
-      return fail(ErrorCode::kNotFound,
-                  fmt::format("there is nothing to commit, but revision {} has not been confirmed "
-                              "yet: `sluice config confirm` keeps it",
-                              trial->revision));
-    }
-    if (c.args.has("confirm")) {  // tries what was edited in the files
-      return commit_edit(c, *router, [](const std::string& present) { return present; });
-    }
-    if (const auto notices = edited_named_files(c.client); !notices.empty()) {
-      return fail(ErrorCode::kNotFound, "there is nothing to commit, but " + notices.front());
-    }
-    return fail(ErrorCode::kNotFound,
-                "there is nothing to commit; `sluice config set` and `add` start a change, and "
-                "`sluice config history` shows what others have committed");
-  }
+  if (!candidate && candidate.error().code() == ErrorCode::kNotFound)
+    return commit_without_candidate(c, *router);
   if (!candidate) return std::unexpected(candidate.error());
   if (auto ok = check_others(c, *candidate); !ok) return std::unexpected(ok.error());
-  return commit_candidate(c, *router, std::string(config::kSharedCandidate));
-}
-
-Outcome config_apply(Context& c) {
-  const std::string path = c.args.text("FILE");
-  const auto text = read_text(path, config::kMaxFileBytes);
-  if (!text) return fail(text.error().code(), text.error().message(), ErrorSource::kConfig);
-  const auto router = find_router(c);
-  if (!router) return std::unexpected(router.error());
-  auto done = commit_edit(c, *router, [&](const std::string& /*present*/) { return *text; });
+  auto done = commit_candidate(c, *router, std::string(config::kSharedCandidate), Detail::kKeys);
   if (done) return done;
-  const std::string given = path == "-" ? "standard input" : path;
-  return std::unexpected(in_given_file(done.error(), History(router->file).file(), given));
+  const bool is_gone = done.error().code() == ErrorCode::kNotFound &&
+                       done.error().message().contains(history.folder());
+  if (is_gone) return commit_without_candidate(c, *router);
+  return std::unexpected(with_way_out(done.error(), history.file()));
 }
 
 Outcome config_confirm(Context& c) {
@@ -300,7 +288,7 @@ Outcome config_rollback(Context& c) {
     request.set_keys(c.args.has("keys"));
     const History file(router->file);
     const auto before = file.text();
-    auto done = let_commit(c, std::move(request));
+    auto done = let_commit(c, std::move(request), {});
     if (!done || !before || c.json) return done;
     const auto undone = config::effects_of(*before, file.text().value_or(*before), router->file);
     if (undone && !undone->changes.empty()) c.print(text_of(*undone, c.paint));
@@ -323,7 +311,8 @@ Outcome config_rollback(Context& c) {
   }
   for (const std::string& line : warnings)
     c.environment.err(fmt::format("warning: {}\n", printable(line)));
-  auto done = write_file(c, history, std::move(old->text), fmt::format("rollback to {}", *number));
+  auto done =
+      write_file(c, history, std::move(old->text), fmt::format("rollback to {}", *number), {});
   if (!done) return done;
   if (auto ended = history.end_trial(); !ended) return std::unexpected(ended.error());
   return done;

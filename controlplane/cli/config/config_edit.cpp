@@ -92,7 +92,7 @@ Result<std::string> text_with(const Context& c, Candidate& candidate, Node& want
 Outcome change(Context& c, const std::function<Status(Node& document)>& apply) {
   auto history = history_of(c);
   if (!history) return std::unexpected(history.error());
-  const auto lock = history->lock();
+  auto lock = history->lock();
   if (!lock) return std::unexpected(lock.error());
   auto candidate = candidate_of(*history);
   if (!candidate) return std::unexpected(candidate.error());
@@ -109,7 +109,10 @@ Outcome change(Context& c, const std::function<Status(Node& document)>& apply) {
   }
   tell_others(c, *candidate, author_name());
   if (auto ok = save(*history, *candidate, *text); !ok) return std::unexpected(ok.error());
-  return show_changes(c, *history, candidate->text, *text);
+  *lock = UniqueFd();
+  auto shown = show_changes(c, *history, candidate->text, *text);
+  warn_of_obstacles(c, *history, {.base = candidate->base, .text = *text});
+  return shown;
 }
 
 Status no_item_yet(const NamedKey& key, const Node& document) {
@@ -126,20 +129,6 @@ Status needs_value(const NamedKey& key) {
               key.info->kind == config::KeyInfo::Kind::kList && !key.is_item
                   ? fmt::format("{0} is a list; use `sluice config add {0}.NAME` or `delete`", name)
                   : fmt::format("{0} has keys of its own; specify one: {0}.KEY", name));
-}
-
-// Errors that prevent a commit, so that `diff` can name them in advance.
-std::vector<std::string> obstacles(const Context& c, const History& history,
-                                   const Candidate& candidate, bool is_running) {
-  std::vector<std::string> found;
-  const auto checked = config::with_sizes_required(
-      config::check_text(candidate.text, history.file(), config::Files::kRead));
-  for (const auto& diagnostic : checked.diagnostics)
-    found.push_back(
-        printable((diagnostic.key.empty() ? "" : diagnostic.key + ": ") + diagnostic.message));
-  if (!found.empty() || !is_running) return found;
-  if (const auto ok = check_next_start(c, candidate); !ok) found.push_back(ok.error().message());
-  return found;
 }
 
 std::string temporary_copy(const std::string& text) {

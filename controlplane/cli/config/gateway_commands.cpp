@@ -1,4 +1,4 @@
-// gateway show, set, add, delete, unset: the file of sluice-gateway. They need no router.
+// gateway show, set, add, delete, unset, apply: the file of sluice-gateway. They need no router.
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -10,9 +10,11 @@
 #include <cerrno>
 #include <chrono>
 #include <filesystem>
+#include <functional>
 #include <thread>
 
 #include "config/change/gateway_edit.hpp"
+#include "config/change/gateway_grants.hpp"
 #include "config/os/read_file.hpp"
 #include "config/os/whole_file.hpp"
 #include "config/without_kernel.hpp"
@@ -20,10 +22,13 @@
 #include "controlplane/cli/config/config_keys.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
 namespace gateway_file {
 namespace {
+
+constexpr std::size_t kMaxBytes = 1 << 20;
 
 bool exists(const std::string& path) {
   return ::access(path.c_str(), F_OK) == 0;
@@ -61,12 +66,15 @@ UniqueFd await_turn(const std::string& path) {
   return lock;
 }
 
-Outcome change(Context& c, const config::GatewayEdit& edit) {
+using NewText =
+    std::function<Result<std::string>(const std::string& present, const std::string& path)>;
+
+Outcome change_text(Context& c, const NewText& new_text) {
   const std::string path = path_for(c);
   const UniqueFd lock = await_turn(path);
-  const auto text = exists(path) ? config::read_file(path, 1 << 20) : std::string();
+  const auto text = exists(path) ? config::read_file(path, kMaxBytes) : std::string();
   if (!text) return std::unexpected(text.error());
-  const auto next = config::edit_gateway(*text, path, edit);
+  const auto next = new_text(*text, path);
   if (!next) return std::unexpected(next.error());
   const auto before = config::parse_gateway(*text, path);
   const auto after = config::parse_gateway(*next, path);
@@ -97,7 +105,7 @@ Outcome change(Context& c, const config::GatewayEdit& edit) {
     write_json(effects, json);
     c.print(json.member("needs_restart", !is_live).end_object().take());
   } else if (*next == *text) {
-    c.print("nothing to change\n");
+    c.print(c.args.has("idempotent") ? "nothing changed\n" : "nothing to change\n");
   } else if (is_dry_run) {
     c.print(fmt::format("{} is unchanged because of --dry-run\n", printable(path)));
   } else if (config::lacks_kernel(beside(path, "sluice.yaml"))) {
@@ -121,9 +129,24 @@ Outcome change(Context& c, const config::GatewayEdit& edit) {
   return kDone;
 }
 
-enum class Action : std::uint8_t { kSet, kAdd, kRemove };
+Outcome change(Context& c, const config::GatewayEdit& edit) {
+  return change_text(c, [&](const std::string& present, const std::string& path) {
+    return config::edit_gateway(present, path, edit);
+  });
+}
+
+enum class Action : std::uint8_t { kSet, kAdd, kRemove, kRemoveIfPresent };
+
+Status assign_grants(config::Node& section, const Assignment& given, Action action) {
+  const auto grants = config::grants_of_words(given.words);
+  if (!grants) return std::unexpected(grants.error());
+  if (action == Action::kSet) return config::set_grants(section, *grants);
+  if (action == Action::kAdd) return config::add_grants(section, *grants);
+  return config::remove_grants(section, *grants, action == Action::kRemoveIfPresent);
+}
 
 Status assign(config::Node& section, const Assignment& given, Action action) {
+  if (config::is_grants_key(given.key)) return assign_grants(section, given, action);
   const auto key = config::find_gateway_key(given.key);
   if (!key) return std::unexpected(key.error());
   if (action != Action::kSet && key->info->kind != config::KeyInfo::Kind::kValues)
@@ -137,8 +160,13 @@ Status assign(config::Node& section, const Assignment& given, Action action) {
                                 : config::value_of_key(*key->info, given.words, section);
   if (!value) return fail(value.error().code(), value.error().message(), ErrorSource::kConfig);
   if (action == Action::kSet) return config::put_value(section, key->path, *value);
-  return action == Action::kAdd ? config::add_values(section, *key, *value)
-                                : config::remove_values(section, *key, *value);
+  if (action == Action::kAdd) return config::add_values(section, *key, *value);
+  if (action == Action::kRemove) return config::remove_values(section, *key, *value);
+  for (const config::Node& item : value->children) {  // This fails only for an absent item.
+    [[maybe_unused]] const Status removed =
+        config::remove_values(section, *key, config::list_of_texts({&item.text, 1}));
+  }
+  return {};
 }
 
 Outcome assign_all(Context& c, Action action) {
@@ -211,12 +239,29 @@ Outcome gateway_add(Context& c) {
 Outcome gateway_delete(Context& c) {
   if (!c.args.has("VALUE") && !c.args.text("KEY").contains('='))
     return wrong_usage("name the items to delete; `sluice gateway unset KEY` resets the whole key");
-  return gateway_file::assign_all(c, gateway_file::Action::kRemove);
+  return gateway_file::assign_all(c, c.args.has("idempotent")
+                                         ? gateway_file::Action::kRemoveIfPresent
+                                         : gateway_file::Action::kRemove);
+}
+
+Outcome gateway_apply(Context& c) {
+  const std::string given = c.args.text("FILE");
+  const auto text = read_text(given, gateway_file::kMaxBytes);
+  if (!text) return fail(text.error().code(), text.error().message(), ErrorSource::kConfig);
+  return gateway_file::change_text(
+      c, [&](const std::string& /*present*/, const std::string& path) -> Result<std::string> {
+        const auto valid = config::parse_gateway(*text, path);
+        return valid ? text : std::unexpected(in_given_file(valid.error(), path, given));
+      });
 }
 
 Outcome gateway_unset(Context& c) {
   return gateway_file::change(c, [&](config::Node& section) -> Status {
     for (const std::string& name : c.args.all("KEY")) {
+      if (config::is_grants_key(name)) {
+        if (auto ok = config::set_grants(section, config::list_of_texts({})); !ok) return ok;
+        continue;
+      }
       const auto key = config::find_gateway_key(name);
       if (!key) return std::unexpected(key.error());
       if (auto ok = config::put_value(section, key->path, std::nullopt); !ok) return ok;

@@ -3,6 +3,8 @@
 #pragma once
 
 #include <string>
+#include <string_view>
+#include <vector>
 
 #include "config/change/candidate.hpp"
 #include "controlplane/cli/shell/context.hpp"
@@ -16,11 +18,21 @@ struct ThisRouter {
 };
 
 // Returns the router whose control plane answers; if there is no answer, the router that the
-// configuration describes.
-Result<ThisRouter> find_router(Context& c);
+// configuration describes. `new_text` is the configuration that shall replace the file.
+Result<ThisRouter> find_router(Context& c, std::string_view new_text = {});
+
+// Returns the running router's settings in the form of config::loadable_settings().
+Result<std::string> settings_in_effect(Client& client);
 
 // Refuses a configuration with which the running dataplane could not start again.
 Status check_next_start(const Context& c, const config::Candidate& candidate);
+
+// Returns the errors that would prevent a commit.
+std::vector<std::string> obstacles(const Context& c, const config::History& history,
+                                   const config::Candidate& candidate, bool is_running);
+// Prints them on standard error, unless the check would have to read large files of agents.
+void warn_of_obstacles(const Context& c, const config::History& history,
+                       const config::Candidate& candidate);
 
 // Returns who works on the candidate, so that others are told: "alice on pts/3".
 std::string author_name();

@@ -13,6 +13,7 @@
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/guide/hints.hpp"
 #include "controlplane/cli/shell/help.hpp"
+#include "controlplane/cli/shell/router_socket.hpp"
 #include "controlplane/cli/shell/tenant_names.hpp"
 #include "sluice/agent/pass.hpp"
 
@@ -30,11 +31,13 @@ Result<std::string> socket_of(const Invocation& args, const Environment& environ
   const auto config = config::as_result(std::move(checked));
   if (config) return config->api.socket;
   if (run_dir != config::Router().run_dir && ::access(socket.c_str(), F_OK) == 0) return socket;
+  if (auto found = socket_serving(path, asked ? environment.default_socket : "")) return *found;
   const bool reads_it = args.noun == "doctor" || args.noun == "setup" || args.noun == "report" ||
                         args.noun == "restore";
   if (!asked || reads_it || args.noun == "help") return environment.default_socket;
-  // `sluice config` also writes files that are not valid yet, for which no control plane can run.
-  if (args.noun == "config") return path + "/api.sock";
+  // `sluice config` also writes files that are not valid yet. Nothing can listen at this path.
+  const std::string_view verb = args.command != nullptr ? args.command->verb : "";
+  if (args.noun == "config" && verb != "show" && verb != "reload") return path + "/api.sock";
   return fail(ErrorCode::kNotFound, config.error().message(), ErrorSource::kConfig);
 }
 

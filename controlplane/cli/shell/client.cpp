@@ -143,6 +143,11 @@ Client::Client(std::string socket, std::chrono::nanoseconds timeout)
     : socket_(std::move(socket)), connect_timeout_(timeout), timeout_(timeout) {}
 Client::~Client() = default;
 
+void Client::use_socket(std::string socket) {
+  socket_ = std::move(socket);
+  stubs_.reset();
+}
+
 Status Client::connect() {
   if (stubs_) return {};
   if (auto ok = check_socket(socket_); !ok) return ok;

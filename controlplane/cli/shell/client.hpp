@@ -125,6 +125,9 @@ class Client {
   SLUICE_API_STREAMS(SLUICE_X)
 #undef SLUICE_X
 
+  // Sends further calls to another socket.
+  void use_socket(std::string socket);
+
  private:
   struct Stubs;
 

@@ -68,6 +68,7 @@ Outcome gateway_set(Context& c);
 Outcome gateway_add(Context& c);
 Outcome gateway_delete(Context& c);
 Outcome gateway_unset(Context& c);
+Outcome gateway_apply(Context& c);
 // pass_commands.cpp
 Outcome pass_create(Context& c);
 Outcome pass_renew(Context& c);

@@ -144,7 +144,8 @@ std::string option_hint(const Command* command, std::string_view typed) {
   if (typed == "--tenant" && find_option(command, "data") != nullptr)
     return "the pass determines the tenant; use --file with a file from 'sluice pass create'";
   if (typed == "--dry-run" && command->noun == "config")
-    return "'sluice config diff' previews a commit, and 'sluice config check FILE' checks a file";
+    return "'sluice config diff' previews a commit, and 'sluice config apply FILE --dry-run' a "
+           "file";
   return usage_hint(*command);
 }
 
