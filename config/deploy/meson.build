@@ -16,6 +16,7 @@ install_data('systemd/sluice.sysusers', rename: 'sluice.conf',
   install_dir: get_option('prefix') / 'lib' / 'sysusers.d')
 install_data('examples/default.yaml', rename: 'sluice.yaml',
   install_dir: get_option('datadir') / 'doc' / 'sluice' / 'examples')
+install_subdir('examples/ansible', install_dir: get_option('datadir') / 'doc' / 'sluice' / 'examples')
 install_data('logrotate/sluice', rename: 'sluice.logrotate',
   install_dir: get_option('datadir') / 'doc' / 'sluice' / 'examples')
 install_data('monitoring/prometheus-alerts.yml', 'monitoring/grafana-dashboard.json',
