@@ -15,7 +15,7 @@ namespace {
 
 std::string_view name_of_item(const Node& item) {
   if (item.is_scalar()) return item.text;
-  for (const std::string_view key : {"name", "id", "address", "hosts", "to", "tenant"}) {
+  for (const std::string_view key : {"name", "id", "address", "hosts", "to", "tenant", "has"}) {
     const Node* const name = item.find(key);
     if (name != nullptr && name->is_scalar()) return name->text;
   }

@@ -31,6 +31,7 @@ std::vector<std::string> texts_at(const Node& grant, std::string_view key) {
   if (value == nullptr) return {};
   if (value->is_scalar()) return {value->text};
   std::vector<std::string> texts;
+  texts.reserve(value->children.size());
   for (const Node& item : value->children)
     texts.push_back(item.text);
   return texts;

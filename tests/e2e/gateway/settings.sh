@@ -54,4 +54,19 @@ kill -HUP "${pid_of[g]}"
 check "and the gateway agrees" wait_for logged g 'event=reload_failed.*listen'
 like "but applies the other changes" "$(curl -si -X OPTIONS -H 'Origin: https://app.example' \
   -H 'Access-Control-Request-Method: POST' http://127.0.0.1:7680/any/echo)" 'Allow-Origin: https://app.example'
+cat >"$work/grants.yaml" <<'YAML'
+gateway:
+  sign-in:
+    issuer: https://id.example.com
+    pass-file: people.pass
+    grants:
+      - {claim: groups, has: sales, call: [crm]}  # first
+      - tools: [demo/echo]  # second
+      - {claim: groups, has: engineering, call: [build]}  # third
+YAML
+for deleted in 'claim=groups has=sales:first' 'tools=demo/echo:second'; do
+  wanted=$(grep -v "# ${deleted#*:}" "$work/grants.yaml")
+  xargs "$sluice" gateway delete --file "$work/grants.yaml" sign-in.grants <<<"${deleted%:*}" >/dev/null
+  is "deleting the ${deleted#*:} grant keeps the lines of the others" "$(cat "$work/grants.yaml")" "$wanted"
+done
 finish
