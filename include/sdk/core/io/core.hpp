@@ -67,7 +67,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Like destination_of(), but waits up to 2 s for the router to give an expression its id.
   Result<Destination> resolve(const std::string& text);
   // Offers the capabilities, and waits up to 5 s for the router's confirmation. After a failure,
-  // none of the new ones is offered.
+  // none of the new ones is offered. Calls that wait for an earlier one share a registration.
   Status serve(std::vector<std::string> capabilities);
   // These two call the Driver's functions under the lock. post() first sends a pending batch.
   std::optional<Failure> why_unregistered();
@@ -175,6 +175,11 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
     Fifo<Event> events;
     Waiter* waiter = nullptr;  // nullptr: nobody waits at present
   };
+  // A call of serve().
+  struct Offering {
+    std::vector<std::string> capabilities;
+    std::optional<Status> outcome = std::nullopt;
+  };
   // So that a text is found without being copied.
   struct TextHash : std::hash<std::string_view> {
     using is_transparent = void;
@@ -202,6 +207,10 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Drains the agent, reads the sockets until its last messages, records and reports are confirmed
   // or given up, and unregisters.
   void say_goodbye(Lock& lock);
+  // Gives each of the offerings its outcome.
+  void offer_together(Lock& lock, std::span<const std::shared_ptr<Offering>> offerings);
+  // Registers new capabilities, and withdraws them unless the router confirms them within 5 s.
+  Status run_trial(Lock& lock, const std::vector<std::string>& capabilities);
   // Counts the datagrams that the sockets have newly dropped. This causes a warning only if the
   // agent receives posts, because other messages are resent.
   void count_overflows() noexcept;
@@ -348,6 +357,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::unordered_map<std::uint64_t, std::shared_ptr<Publication>> publications_;
   // The results of change_selectors() for which await_change() has not been called.
   std::unordered_set<Selectors::OperationId> changes_;
+  std::vector<std::shared_ptr<Offering>> offerings_;  // These wait for the next trial.
   // Counts the published and queued records, and gives publications their numbers.
   std::uint64_t records_ = 0;
   Fifo<std::uint64_t> ready_calls_;  // calls to report to the event loop

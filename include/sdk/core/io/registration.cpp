@@ -10,32 +10,53 @@
 
 namespace sluice::agentlib {
 
-// One call at a time has its capabilities on trial, so that a refusal concerns no other.
+// One thread at a time registers, and takes along the capabilities of all threads that wait.
 Status Core::serve(std::vector<std::string> capabilities) {
-  constexpr std::uint64_t kTimeoutNs = 5 * kNsPerSecond;
   for (const std::string& capability : capabilities)
     if (auto ok = check_no_pass(capability); !ok) return ok;
-  const std::uint64_t deadline_ns = monotonic_ns() + kTimeoutNs;
+  const auto mine = std::make_shared<Offering>(Offering{.capabilities = std::move(capabilities)});
   Lock lock(mutex_);
+  offerings_.push_back(mine);
   Waiter me;
   me.wants_answer = true;
-  if (!wait(lock, deadline_ns, me, [this] { return !session_.has_trial(); }))
-    return std::unexpected(Session::unconfirmed());
-  std::erase_if(capabilities, [this](const std::string& name) { return session_.offers(name); });
-  if (capabilities.empty()) return {};
-  if (auto ok = session_.begin_trial(capabilities, monotonic_ns()); !ok) return ok;
-  try {
-    step(monotonic_ns());
-    wait(lock, deadline_ns, me, [this] { return session_.is_trial_decided(); });
-  } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch)
-    // There is no memory. The trial must end all the same, and fails.
-  }
-  Status outcome = session_.end_trial(monotonic_ns());
+  wait(lock, kNever, me, [&] { return mine->outcome || !session_.has_trial(); });
+  if (!mine->outcome && !closing_) offer_together(lock, std::exchange(offerings_, {}));
   if (in_poll_ != nullptr && in_poll_->wants_answer) wake(*in_poll_);
   for (Waiter* waiter : waiters_)
     if (waiter->wants_answer) wake(*waiter);
   go_on(monotonic_ns());
-  return outcome;
+  return mine->outcome.value_or(std::unexpected(Session::unconfirmed()));
+}
+
+// A refusal does not say which capability it concerns, so each half then gets its own trial.
+// NOLINTNEXTLINE(misc-no-recursion): the depth is the logarithm of the number of threads
+void Core::offer_together(Lock& lock, std::span<const std::shared_ptr<Offering>> offerings) {
+  std::vector<std::string> names;
+  for (const auto& offering : offerings) {
+    for (const std::string& name : offering->capabilities)
+      if (!session_.offers(name)) names.push_back(name);
+  }
+  const Status outcome = names.empty() ? Status{} : run_trial(lock, names);
+  if (!outcome && !outcome.error().retryable() && offerings.size() > 1) {
+    offer_together(lock, offerings.first(offerings.size() / 2));
+    return offer_together(lock, offerings.subspan(offerings.size() / 2));
+  }
+  for (const auto& offering : offerings)
+    offering->outcome = outcome;
+}
+
+Status Core::run_trial(Lock& lock, const std::vector<std::string>& capabilities) {
+  constexpr std::uint64_t kTimeoutNs = 5 * kNsPerSecond;
+  if (auto ok = session_.begin_trial(capabilities, monotonic_ns()); !ok) return ok;
+  try {
+    step(monotonic_ns());
+    Waiter me;
+    me.wants_answer = true;
+    wait(lock, monotonic_ns() + kTimeoutNs, me, [this] { return session_.is_trial_decided(); });
+  } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch)
+    // There is no memory. The trial must end all the same, and fails.
+  }
+  return session_.end_trial(monotonic_ns());
 }
 
 std::optional<Failure> Core::why_unregistered() {

@@ -102,9 +102,12 @@ void Selectors::set_due(bool is_registered) {
 }
 
 void Selectors::end_overdue(std::uint64_t now_ns) {
-  if (is_changing_ && now_ns >= changes_.front().end_ns()) fail_change(changes_.front().timeout());
+  const auto is_overdue = [&](const Progress& operation) { return now_ns >= operation.end_ns(); };
+  if (std::any_of(changes_.begin(), changes_.begin() + static_cast<std::ptrdiff_t>(applied_),
+                  is_overdue))
+    undo_changes();
   const auto ends = [&](const Progress& operation) {
-    if (now_ns < operation.end_ns()) return false;
+    if (!is_overdue(operation)) return false;
     outcomes_.emplace(operation.id, std::unexpected(operation.timeout()));
     return true;
   };
@@ -113,7 +116,7 @@ void Selectors::end_overdue(std::uint64_t now_ns) {
 }
 
 void Selectors::fail_all(const Error& error) {
-  if (is_changing_) fail_change(error);
+  if (applied_ != 0) undo_changes();
   for (const Change& change : std::exchange(changes_, {}))
     outcomes_.emplace(change.id, std::unexpected(error));
   for (const Search& search : std::exchange(searches_, {}))
@@ -171,19 +174,38 @@ void Selectors::change_router(const agent::SelectorSync* copy) {
 // ---- changes
 
 void Selectors::begin_changes() {
-  while (!changes_.empty() && !(is_changing_ && sync_.has_work())) {
-    const Status ok = is_changing_ ? Status{} : sync_.change(changes_.front().changes);
-    is_changing_ = !is_changing_ && ok;
-    if (is_changing_) continue;
-    outcomes_.emplace(changes_.front().id, ok ? Outcome(Found{}) : std::unexpected(ok.error()));
-    changes_.pop_front();
+  while (!changes_.empty() && !(applied_ != 0 && sync_.has_work())) {
+    if (applied_ != 0) max_applied_ = std::min(2 * max_applied_, kMaxApplied);
+    for (; applied_ != 0; --applied_, changes_.pop_front())
+      outcomes_.emplace(changes_.front().id, Found{});
+    if (!changes_.empty()) apply_changes();
   }
 }
 
-void Selectors::fail_change(const Error& error) {
+void Selectors::apply_changes() {
+  agent::SelectorChanges all = changes_.front().changes;
+  std::size_t count = 1;
+  for (; count < std::min(changes_.size(), max_applied_); ++count) {
+    const auto& [add, remove] = changes_[count].changes;
+    if (!(all.add.empty() && add.empty()) && !(all.remove.empty() && remove.empty())) break;
+    all.add.insert(all.add.end(), add.begin(), add.end());
+    all.remove.insert(all.remove.end(), remove.begin(), remove.end());
+  }
+  if (const Status ok = sync_.change(all); !ok) return reject_changes(count, ok.error());
+  applied_ = count;
+}
+
+void Selectors::reject_changes(std::size_t count, const Error& error) {
+  if (count > 1) {
+    max_applied_ = count / 2;
+    return;
+  }
   outcomes_.emplace(changes_.front().id, std::unexpected(error));
   changes_.pop_front();
-  is_changing_ = false;
+}
+
+void Selectors::undo_changes() {
+  applied_ = 0;
   sync_.revert();
   sync_.set_next(0);
   part_.reset();
@@ -246,10 +268,14 @@ void Selectors::take(const RegisterReply& reply, std::uint32_t sequence, std::ui
 void Selectors::handle_refusal(const Error& error, std::uint64_t now_ns) {
   count_gap();
   if (error.retryable()) {  // the router is still reading its store, or cannot write to it
-    if (is_changing_) changes_.front().refusal = error;
+    for (std::size_t i = 0; i < applied_; ++i)
+      changes_[i].refusal = error;
     return sync_.set_next(now_ns + kRepeatNs);
   }
-  if (is_changing_) return fail_change(error);
+  if (applied_ != 0) {
+    reject_changes(applied_, error);
+    return undo_changes();
+  }
   if (!std::exchange(has_told_problem_, true)) problem_ = error;
   sync_.set_next(changes_.empty() ? now_ns + kAfterRefusalNs : now_ns);
 }

@@ -1,7 +1,7 @@
 // Runs two kinds of operations at the router: changes of the agent's selectors (subscriptions), and
-// searches for the agents whose selectors match a record. Changes run one at a time, so that a
-// refusal undoes only one of them; searches run concurrently. The session signs and sends the
-// requests. Has no sockets and no clock; one thread at a time.
+// searches for the agents whose selectors match a record. Changes run in order, and those that wait
+// share their requests, but a refusal fails only its own change. Searches run concurrently. The
+// session signs and sends the requests. Has no sockets and no clock; one thread at a time.
 #pragma once
 
 #include <algorithm>
@@ -113,6 +113,8 @@ class Selectors {
   void fail_all(const Error& error);
 
  private:
+  static constexpr std::size_t kMaxApplied = 1024;
+
   // Whether confirmed selectors are out of effect, and whether `gaps_` already includes that.
   enum class Gap : std::uint8_t { kNone, kOpen, kCounted };
   // The data that both kinds of operations have.
@@ -139,9 +141,13 @@ class Selectors {
   };
 
   void end_overdue(std::uint64_t now_ns);
-  // Completes the change that the router has stored, and begins the next one.
+  // Completes the changes that the router has stored, and begins the next ones.
   void begin_changes();
-  void fail_change(const Error& error);
+  // Applies the first changes to `sync_`, as far as they all add or all remove selectors.
+  void apply_changes();
+  void undo_changes();
+  // Fails the first change if it was tried alone. Otherwise the next attempt has half as many.
+  void reject_changes(std::size_t count, const Error& error);
   std::optional<Request> next_part(std::size_t room, std::uint32_t& sequence, std::uint64_t now_ns);
   std::optional<Request> next_question(std::uint32_t& sequence, std::uint64_t now_ns);
   void handle_refusal(const Error& error, std::uint64_t now_ns);
@@ -152,7 +158,8 @@ class Selectors {
 
   agent::SelectorSync sync_;
   std::deque<Change> changes_;
-  bool is_changing_ = false;     // The first of `changes_` has been applied to `sync_`.
+  std::size_t applied_ = 0;  // This many of `changes_` have been applied to `sync_`.
+  std::size_t max_applied_ = kMaxApplied;
   std::optional<Request> part_;  // The part of a change that awaits its reply.
   // Replies to requests up to this one may describe the selectors before the last part.
   std::optional<std::uint32_t> stale_sequence_;

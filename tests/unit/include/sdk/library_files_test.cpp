@@ -5,6 +5,7 @@
 
 #include <cstdio>
 #include <fstream>
+#include <latch>
 #include <set>
 #include <string>
 #include <thread>
@@ -83,6 +84,28 @@ TEST_F(LibraryFiles, OfOffersAtTheSameTimeOnlyTheForbiddenFail) {
   threads.clear();
   sluice_event event;
   EXPECT_EQ(sluice_next(server.get(), &event, 0), 0) << "it was registered all the time";
+}
+
+// With a registration each, the agent would send 16 kB.
+TEST_F(LibraryFiles, OffersThatWaitShareARegistration) {
+  constexpr int kThreads = 30;
+  sluice::Agent server = agent("acme/test/echo/1");
+  router_.set_up(false);
+  const std::uint64_t before = router_.bytes();
+  std::latch begun(kThreads);
+  std::vector<std::jthread> threads;
+  threads.reserve(kThreads);
+  for (int i = 0; i < kThreads; ++i) {
+    threads.emplace_back([&, i] {
+      const std::string name = "a-long-name-of-a-plug-in/" + std::to_string(i);
+      begun.count_down();
+      EXPECT_EQ(sluice_serve(server.get(), name.c_str(), nullptr), 0);
+    });
+  }
+  begun.wait();
+  router_.set_up(true);
+  threads.clear();
+  EXPECT_LT(router_.bytes() - before, 8000U);
 }
 
 TEST_F(LibraryFiles, TheRoutersOfTheFileAreFollowedAlsoByName) {

@@ -16,6 +16,7 @@ import tempfile
 import threading
 import time
 import unittest
+import unittest.mock
 
 SOURCE, BUILD = sys.argv[1:3]
 os.environ.setdefault("SLUICE_AGENT_LIBRARY", os.path.abspath(f"{BUILD}/include/sdk/core/libsluice-agent.so.0"))
@@ -147,6 +148,23 @@ class AsyncTest(WithRouter, unittest.IsolatedAsyncioTestCase):
                 await asyncio.wait_for(asyncio.gather(server.close(timeout=0), patient, running), 30)
             with self.assertRaisesRegex(sluice.Error, "the handler was cancelled"):
                 await request
+
+    async def test_handlers_that_an_open_agent_adds_share_their_registrations(self):
+        async with self.agent("asker") as asker, self.agent("server") as server:
+            link, declared = server._agent, threading.Event()
+
+            def slowly(names, serve_all=link.serve_all):
+                declared.wait()
+                return serve_all(names)
+
+            with unittest.mock.patch.object(link, "serve_all", side_effect=slowly) as registration:
+                for number in range(30):
+                    server.serve(f"plugin/{number}")(lambda message: message.capability)
+                declared.set()
+                await server.ready()
+            self.assertLessEqual(registration.call_count, 2)
+            for name in "plugin/0", "plugin/29":
+                self.assertEqual((await asker.request("@" + name, timeout=10)).text, name)
 
     async def test_messages_count_until_their_handlers_end_even_if_they_are_kept(self):
         kept, go_on = [], asyncio.Event()
