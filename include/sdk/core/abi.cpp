@@ -197,12 +197,18 @@ int sluice_open(const sluice_options* options, sluice_agent** agent, sluice_erro
   });
 }
 
-void sluice_close(sluice_agent* agent) {
+void sluice_shutdown(sluice_agent* agent, int wait_ms) {
   if (agent == nullptr) return;
   guarded(nullptr, 0, [&] {
-    const std::string losses = agent->core->close();
+    const std::string losses = agent->core->shut_down(deadline_of(wait_ms));
     return losses.empty() ? 0 : std::fprintf(stderr, "sluice: %s\n", losses.c_str());
   });
+}
+
+void sluice_close(sluice_agent* agent) {
+  if (agent == nullptr) return;
+  sluice_shutdown(agent, -1);
+  guarded(nullptr, 0, [&] { return agent->core->close(), 0; });
   delete agent;
 }
 
@@ -211,6 +217,7 @@ void sluice_drain(sluice_agent* agent) {
 }
 
 int sluice_check(sluice_agent* agent, sluice_error* error) {
+  if (agent != nullptr && !agent->core->is_of_parent()) return 0;
   return guarded(error, kFailed, [&] { return is_usable(agent, error) ? 0 : kFailed; });
 }
 

@@ -145,6 +145,7 @@ class Engine {
   void drain(std::uint64_t posts_until_ns, std::uint64_t now_ns) {
     server_.shutdown().drain(posts_until_ns, now_ns);
   }
+  void shorten_drain(std::uint64_t until_ns) noexcept { server_.shutdown().shorten(until_ns); }
   void defer_requests(bool defers = true) noexcept { server_.shutdown().defer_requests(defers); }
   void hand_over(std::uint64_t now_ns) { server_.shutdown().hand_over(now_ns); }
   bool has_requests() const { return server_.shutdown().has_requests(); }

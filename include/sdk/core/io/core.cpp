@@ -129,30 +129,16 @@ Status Core::start(std::uint64_t deadline_ns) {
               ErrorSource::kRemote, true);
 }
 
-std::string Core::close() {
+void Core::close() {
   if (is_of_parent()) {
     // A child process after fork() has neither the thread nor the registration. It leaks the
     // object, because destroying a condition variable on which the parent's threads waited would
     // block.
     (void)new std::shared_ptr<Core>(shared_from_this());
-    return {};
+    return;
   }
-  {
-    Lock lock(mutex_);
-    try {
-      say_goodbye(lock);
-    } catch (const std::exception&) {  // no memory: the other agents notice it by a timeout
-    }
-    closing_ = true;
-    for (Waiter* waiter : waiters_)
-      wake(*waiter);
-    background_.notify_all();
-    signal(wake_);
-    signal(release_);
-  }
+  shut_down(kNever);
   if (thread_.joinable()) thread_.join();
-  const std::lock_guard guard(mutex_);
-  return engine_.tally().pop_warning(0);
 }
 
 Core::~Core() {

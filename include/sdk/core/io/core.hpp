@@ -39,16 +39,18 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Opens the links, starts the library's thread, and waits until a router accepts the agent. If
   // the router refuses, fails with its error text.
   static Result<std::shared_ptr<Core>> open(Identity identity, CoreOptions options);
-  // Ends the agent's work as Engine::finish() says, and unregisters. No other thread may use the
-  // agent at that time. Returns the losses of which the program was not warned, if any. Also stops
-  // the library's thread. In a child process after fork(), it only leaks the object.
-  std::string close();
+  // Ends the agent's work as Engine::finish() says, at the latest at the deadline, and unregisters.
+  // Ends the waits of other threads. Returns the losses of which the program was not warned.
+  std::string shut_down(std::uint64_t deadline_ns);
+  // Calls shut_down(), and stops the library's thread. No other thread may use the agent at that
+  // time. In a child process after fork(), it only leaks the object.
+  void close();
   // Gives up all work without waiting, when the process exits. Returns a description of the losses,
   // or an empty text if there are none.
   std::string abandon();
   ~Core() override;
 
-  // Returns false after close(), and in a child process after fork().
+  // Returns false after shut_down(), and in a child process after fork().
   bool is_usable() const noexcept { return born_ == forks() && !closing_; }
   // Returns whether this process has inherited the agent through fork().
   bool is_of_parent() const noexcept { return born_ != forks(); }
@@ -206,7 +208,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   Status start(std::uint64_t deadline_ns);
   // Drains the agent, reads the sockets until its last messages, records and reports are confirmed
   // or given up, and unregisters.
-  void say_goodbye(Lock& lock);
+  void say_goodbye(Lock& lock, std::uint64_t deadline_ns);
   // Gives each of the offerings its outcome.
   void offer_together(Lock& lock, std::span<const std::shared_ptr<Offering>> offerings);
   // Registers new capabilities, and withdraws them unless the router confirms them within 5 s.
@@ -376,7 +378,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::condition_variable background_;
   // That thread waits without a timeout, so leave() must wake it.
   bool background_sleeps_ = false;
-  // close() sets this after unregistering, which ends all waits.
+  // shut_down() sets this after unregistering, which ends all waits.
   std::atomic<bool> closing_ = false;
   std::atomic<bool> must_drain_ = false;  // from drain() to the next step()
   std::atomic<bool> is_drained_ = false;  // as in the engine, for readers without the lock

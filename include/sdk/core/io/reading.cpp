@@ -76,7 +76,7 @@ void Core::receive(std::size_t router, std::uint64_t now_ns) {
 void Core::go_on(std::uint64_t now_ns) {
   batched_ = 0;
   batch_due_ns_ = kNever;
-  driver_.send(now_ns);
+  if (!closing_) driver_.send(now_ns);  // The session would register the agent again.
   if (epoll_) watch_descriptors();
   hand_out_events();
   follow_timers();

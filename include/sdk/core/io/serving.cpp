@@ -18,22 +18,37 @@ void Core::drain() noexcept {
   errno = error;
 }
 
-void Core::say_goodbye(Lock& lock) {
+std::string Core::shut_down(std::uint64_t deadline_ns) {
+  if (!is_usable()) return {};
+  Lock lock(mutex_);
+  try {
+    say_goodbye(lock, deadline_ns);
+  } catch (const std::exception&) {  // NOLINT(bugprone-empty-catch)
+    // There is no memory. The other agents notice the end by a timeout.
+  }
+  closing_ = true;
+  for (Waiter* waiter : waiters_)
+    wake(*waiter);
+  background_.notify_all();
+  signal(wake_);
+  signal(release_);
+  return engine_.tally().pop_warning(0);
+}
+
+void Core::say_goodbye(Lock& lock, std::uint64_t deadline_ns) {
   constexpr std::uint64_t kLookNs = 10 * kNsPerMs;
-  if (reader_ == Reader::kLibrary) wake_reader();
-  reader_ = Reader::kProgram;
   if (batched_ != 0) go_on(monotonic_ns());
   driver_.drain(monotonic_ns());
+  engine_.shorten_drain(deadline_ns);
   Waiter me;
-  for (;;) {
+  while (!closing_) {  // Another thread may finish first.
     const std::uint64_t now = monotonic_ns();
     const bool has_records = driver_.finish_records(now);
     const bool is_sending = engine_.finish(now) || has_records || driver_.finish_reports(now);
     go_on(now);
-    if (!is_sending || !session_.is_registered()) break;
-    read(lock, now + kLookNs, &me);
+    if (!is_sending || !session_.is_registered()) return driver_.unregister(monotonic_ns());
+    wait(lock, now + kLookNs, me, [this, reads = reads_] { return reads_ != reads; });
   }
-  driver_.unregister(monotonic_ns());
 }
 
 Status Core::limit(const char* capability, std::uint32_t count) {

@@ -109,11 +109,14 @@ class Handlers(HandlerTable):
     def unfinished(self) -> int:
         return self._handed_on
 
+    def check_caller(self) -> None:
+        if threading.get_ident() in self._running:
+            raise RuntimeError("a handler cannot close its agent: call stop()")
+
     def wait(self) -> None:
         """Returns when no thread is in run()."""
+        self.check_caller()
         with self._changed:
-            if threading.get_ident() in self._running:
-                raise RuntimeError("a handler cannot close its agent: call stop()")
             self._changed.wait_for(lambda: not self._running)
 
     @contextlib.contextmanager

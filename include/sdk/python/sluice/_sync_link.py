@@ -4,6 +4,7 @@ Python handles Ctrl-C only between two calls."""
 from __future__ import annotations
 
 import concurrent.futures
+import contextlib
 import threading
 from collections.abc import Callable, Iterable
 from threading import get_ident
@@ -24,7 +25,8 @@ class SharedLink:
         self.link: Link | None = link  # None once close() was called
         self._users: list[int] = []
         self._unclosed = [link]  # the thread that takes it out closes it
-        self._is_closed = threading.Event()
+        self._abort = link.abort
+        self.is_closed = threading.Event()
         self._writers = Threads(float("inf"))
 
     def __enter__(self) -> Link:
@@ -40,12 +42,24 @@ class SharedLink:
         if self.link is None:
             self._close_if_unused()
 
+    def is_inherited(self) -> bool:
+        """Whether the link is open, but belongs to the parent process."""
+        with contextlib.suppress(RuntimeError), self as link:
+            return not link.is_ours()
+        return False
+
     def close(self) -> None:
         """The calls of other threads fail. If this interrupts a call of its own thread, that one closes the link."""
         self.link = None
         self._close_if_unused()
         if get_ident() not in self._users:
-            self._is_closed.wait()
+            self.is_closed.wait()
+
+    def abort(self) -> None:
+        """Like close(), but gives up unfinished work, and does not wait for other threads."""
+        self.link = None
+        self._abort()
+        self._close_if_unused()
 
     def give_away(self) -> Link | None:
         """Returns the link for closing, unless it is closed, or a handler's thread still uses it and will close it."""
@@ -62,7 +76,7 @@ class SharedLink:
         try:
             link.close()
         finally:
-            self._is_closed.set()
+            self.is_closed.set()
 
     def wait(self, link: Link, number: int, event: Any, work: Handling | None) -> None:
         """Gets the next event of a call. After an exception, give the call up. The call ends with the request of the
@@ -73,7 +87,7 @@ class SharedLink:
             if work is not None and (parent := work.message) is not None and parent.cancelled:
                 raise parent_cancelled("unknown")
         if got < 0:
-            raise RuntimeError("the agent is closed")
+            raise closed() if self.link is None else RuntimeError("the agent is closed")
 
     def write(self, write: Callable[[Any, Any, int], bool | None], call: Any, data: Any, flags: int) -> bool:
         """Calls write() or reply() of the link, and waits for room. After an exception, end the call."""

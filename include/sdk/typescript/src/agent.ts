@@ -217,6 +217,7 @@ export class Agent {
   close(timeoutMs = Infinity): Promise<void> {
     this.drain();
     if (!this.#asking.isClosed) this.#endWithin(timeoutMs);
+    else if (timeoutMs < this.#deadline - performance.now()) void this.#disconnectWithin(timeoutMs);
     return this.#closing ??= this.#close();
   }
 
@@ -252,7 +253,12 @@ export class Agent {
     this.#asking.cancelAll();
     this.#selectors.end();
     this.#unwatchExit?.();
-    await this.#gateways.close(Math.max(1000, this.#deadline - performance.now()));
+    await this.#disconnectWithin(this.#deadline - performance.now());
+  }
+
+  #disconnectWithin(ms: number): Promise<void> {
+    this.#deadline = performance.now() + ms;
+    return this.#gateways.close(Math.max(1000, ms));
   }
 
   /** Nothing can be sent any more, and no microtask runs. */

@@ -78,6 +78,28 @@ TEST_F(LibraryServiceTest, APlainCloseInCPassesUnfetchedRequestsOn) {
   EXPECT_EQ(call->get().text(), "other");
 }
 
+TEST_F(LibraryServiceTest, AShutdownKeepsItsLimitAndEndsTheWaitsOfOtherThreads) {
+  sluice::Agent server = limited(&sluice_options::accept_timeout_ms, 600'000);
+  asker_.want({"topic=news"});
+  ASSERT_EQ(server.publish(R"({"topic": "news"})").agents.size(), 1U);
+  router_.lose(1'000'000);
+  server.enqueue(R"({"topic": "news"})");
+  auto flushed = std::async(std::launch::async, sluice_flush, server.get(), 0, nullptr, nullptr);
+  testing::internal::CaptureStderr();
+  const auto start = std::chrono::steady_clock::now();
+  auto patient = std::async(std::launch::async, sluice_shutdown, server.get(), -1);
+  EXPECT_EQ(patient.wait_for(100ms), std::future_status::timeout);
+  sluice_shutdown(server.get(), 0);
+  patient.get();
+  flushed.get();
+  EXPECT_LT(std::chrono::steady_clock::now() - start, 4s);
+  EXPECT_THAT(testing::internal::GetCapturedStderr(),
+              testing::ContainsRegex("published records dropped.*: 1"));
+  sluice_error error;
+  EXPECT_EQ(sluice_send(server.get(), kServer, "", 0, 0, &error), -1);
+  EXPECT_EQ(error.reason, SLUICE_CLOSED);
+}
+
 TEST_F(LibraryServiceTest, ASignalEndsAllThreadsThatWaitForMessages) {
   static sluice_agent* signalled = nullptr;
   sluice::Agent server = agent(kServer);

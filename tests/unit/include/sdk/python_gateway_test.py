@@ -18,6 +18,7 @@ from socket import SHUT_RDWR
 
 from python_bridging_test import BridgingTest  # noqa: F401
 from python_callers_test import CallersTest  # noqa: F401
+from python_closing_test import ClosingTest  # noqa: F401
 from python_jobs_test import JobsTest  # noqa: F401
 from python_peer import FROM, PASS, SOURCE, Case
 

@@ -149,6 +149,29 @@ class AsyncTest(WithRouter, unittest.IsolatedAsyncioTestCase):
             with self.assertRaisesRegex(sluice.Error, "the handler was cancelled"):
                 await request
 
+    async def test_a_timeout_also_ends_the_waits_for_a_silent_network(self):
+        async with self.agent("asker") as asker, self.agent("server", close_timeout_ms=600_000,
+                                                            accept_timeout_ms=600_000) as server:
+            @server.serve
+            async def hang(_):
+                try:
+                    await asyncio.sleep(600)
+                finally:
+                    await server.send("python/test/asker/1", "never confirmed", silence=600)
+
+            asker.serve(lambda _: None)
+            await asker.want("topic=news")
+            await asyncio.gather(asker.send(SERVER), server.publish({"topic": "news"}), reaches(server, "received", 1))
+            self.router.send_signal(signal.SIGSTOP)
+            try:
+                os.waitid(os.P_PID, self.router.pid, os.WSTOPPED)
+                others = asyncio.gather(server.publish({"topic": "news"}), server.flush(), return_exceptions=True)
+                with self.assertLogs("sluice"):
+                    await asyncio.wait_for(server.close(timeout=0), 8)
+                await asyncio.wait_for(others, 8)
+            finally:
+                self.router.send_signal(signal.SIGCONT)
+
     async def test_handlers_that_an_open_agent_adds_share_their_registrations(self):
         async with self.agent("asker") as asker, self.agent("server") as server:
             link, declared = server._agent, threading.Event()
@@ -287,6 +310,23 @@ class SyncTest(WithRouter, unittest.TestCase):
                 async with sluice.Agent(name="a/b/c/first", tenant=1, routers=self.address) as agent:
                     return (await agent.request("*well")).text
             self.assertEqual(asyncio.run(first()), "ab")
+
+    def test_closing_with_a_timeout_leaves_a_hanging_handler_behind(self):
+        begun, released = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
+        server = self.sync_agent("server", close_timeout_ms=600_000)
+        server.serve(parallel=1)(lambda _: begun.set() or released.wait() and None)
+        threading.Thread(target=server.run, daemon=True).start()
+        with self.sync_agent("asker") as asker, concurrent.futures.ThreadPoolExecutor() as pool:
+            request = pool.submit(asker.request, SERVER)
+            self.assertTrue(begun.wait(20))
+            with self.assertLogs("sluice") as logs:
+                server.close(timeout=0.05)
+            self.assertIn("handlers abandoned at shutdown: 1", logs.output[0])
+            with self.assertRaisesRegex(sluice.Error, "closed before it answered"):
+                request.result(20)
+            asker.close(timeout=600)
+            self.assertFalse(asker.registered)
 
     def test_closing_fails_the_calls_of_other_threads(self):
         with self.sync_agent("server", close_timeout_ms=1) as server, \

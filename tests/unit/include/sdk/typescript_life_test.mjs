@@ -137,6 +137,15 @@ it("the file's pass and URLs are followed on an open connection", async (t) => {
   }
 });
 
+it('a timeout shortens a close that waits for the gateway', async (t) => {
+  const {peer, agent} = await open(t, {revision: 2, closeTimeoutMs: 600_000});
+  const disconnecting = new Promise((resolve) => peer.socket.close = resolve); // It never answers the close frame.
+  const patient = agent.close();
+  await peer.confirm();
+  await disconnecting;
+  await Promise.all([agent.close(0), patient]);
+});
+
 it('a capability that the next gateway refuses concerns no other', async (t) => {
   const {first, peer, serve, warnings} = await open(t);
   for (const name of ['a', 'b']) await serve(name, () => '');

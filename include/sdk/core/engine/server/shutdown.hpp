@@ -3,6 +3,7 @@
 // EngineOptions::close_timeout_ns is given up. Has no clock; one thread.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 
 #include "sdk/core/engine/server/record_receiver.hpp"
@@ -27,6 +28,10 @@ class Shutdown {
   // Starts draining, and discards all tickets and invitations. Posts are accepted until
   // `posts_until_ns`, which later calls can make earlier.
   void drain(std::uint64_t posts_until_ns, std::uint64_t now_ns);
+  // Call this after drain(). Gives up unfinished work at this time, if that is earlier.
+  void shorten(std::uint64_t until_ns) noexcept {
+    drain_.until_ns = std::min(drain_.until_ns, until_ns);
+  }
   // Makes new requests wait at their senders for a successor, or ends that wait.
   void defer_requests(bool defers) noexcept { drain_.has_successor = defers; }
   // Starts draining, and tells all peers to hold their messages for the successor.
