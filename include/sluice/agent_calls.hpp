@@ -160,7 +160,7 @@ class Calls {
 
   // Sends a request and waits for the reply.
   Message request(const std::string& to, std::string_view data, Timeout timeout = {}) {
-    if (handled() != nullptr && to[0] != '*') return async_request(to, data, timeout).get();
+    if (handled() != nullptr && to[0] != '*') return request(to, data, CallOptions{timeout});
     sluice_error error;
     sluice_message* reply = nullptr;
     if (sluice_request(agent_, to.c_str(), data.data(), data.size(), ms(timeout), &reply, &error)) {
@@ -171,7 +171,7 @@ class Calls {
   template <class = void>
   Message request(const std::string& to, std::string_view data, const CallOptions& options) {
     if (to[0] == '*') return request(to, data);  // This throws an explanation.
-    return async_request(to, data, options).get();
+    return submit(to, data, options, SLUICE_ANSWER_WANTED | SLUICE_BORROW).get();
   }
   // Sends a message, and returns when the other agent has it.
   void send(const std::string& to, std::string_view data, Timeout timeout = {}) {
@@ -183,7 +183,7 @@ class Calls {
   }
   template <class = void>
   void send(const std::string& to, std::string_view data, const CallOptions& options) {
-    async_send(to, data, options).get();
+    submit(to, data, options, SLUICE_BORROW).get();
   }
   // Sends one datagram, which is not acknowledged.
   void post(const std::string& to, std::string_view data, const CallOptions& options = {}) {
@@ -290,7 +290,9 @@ class Calls {
   }
   Message request(const std::string& to, std::string_view data, Timeout timeout,
                   Conversation conversation) {
-    return async_request(to, data, timeout, conversation).get();
+    return submit(to, data, CallOptions{timeout, {}, false, conversation},
+                  SLUICE_ANSWER_WANTED | SLUICE_BORROW)
+        .get();
   }
 
   // These subscribe to and unsubscribe from selectors. A selector such as "order.customer=4711"

@@ -48,7 +48,8 @@ Result<Identity> identity_of(const sluice_options& options) {
 
 CoreOptions core_options(const sluice_options& given) {
   CoreOptions options;
-  if (given.max_memory != 0) options.engine.max_memory = given.max_memory;
+  if (given.max_memory != 0)
+    options.engine.max_memory = options.max_copied_bytes = given.max_memory;
   if (given.max_waiting != 0) options.engine.max_waiting = given.max_waiting;
   if (given.accept_timeout_ms != 0) {
     options.engine.accept_timeout_ns = given.accept_timeout_ms * kNsPerMs;
@@ -337,8 +338,15 @@ uint64_t sluice_submit(sluice_agent* agent, const sluice_call* given, sluice_err
     CallOptions call;
     call.flags = all.flags;
     if (!prepare(agent, all, call, error)) return 0;
-    call.payload = Payload::copy(bytes_of(all.data, all.data_size));
-    return agent->core->submit(std::move(call));
+    const Bytes data = bytes_of(all.data, all.data_size);
+    call.payload = (all.flags & SLUICE_BORROW) != 0 ? Payload::borrow(data) : Payload::copy(data);
+    if (const std::uint64_t id = agent->core->submit(std::move(call))) return id;
+    tell(error, {.reason = SLUICE_BUSY,
+                 .delivered = SLUICE_NOT_DELIVERED,
+                 .retryable = true,
+                 .text = "this agent's open calls fill its max_memory; wait until some have ended, "
+                         "or raise the limit"});
+    return 0;
   });
 }
 

@@ -32,15 +32,16 @@ std::uint32_t Core::forks() noexcept {
   return fork_count.load(std::memory_order_relaxed);
 }
 
-Core::Core(Identity identity, RouterFinder finder, Links links, const EngineOptions& options,
+Core::Core(Identity identity, RouterFinder finder, Links links, const CoreOptions& options,
            std::optional<Sealer> sealer)
     : id_(identity.id),
       // The compressed length of a payload reveals something about its content, so encrypted
       // payloads are not compressed.
       compress_from_(sealer ? 0 : identity.compress),
+      max_copied_bytes_(options.max_copied_bytes),
       finder_(std::move(finder)),
       links_(std::move(links)),
-      driver_(std::move(identity), options, std::move(sealer), links_),
+      driver_(std::move(identity), options.engine, std::move(sealer), links_),
       wake_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       release_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
   engine_.access().guard_aliases();
@@ -74,7 +75,7 @@ Result<std::shared_ptr<Core>> Core::open(Identity identity, CoreOptions options)
   }
   engine.socket_bytes = links.buffer_bytes(router);
   std::shared_ptr<Core> core(new Core(std::move(identity), std::move(*finder), std::move(links),
-                                      engine, std::move(sealer)));
+                                      options, std::move(sealer)));
   if (auto ok = core->start(deadline_ns); !ok) {
     core->close();
     return std::unexpected(ok.error());
@@ -257,6 +258,11 @@ Payload Core::reply_payload(Message& request, Bytes bytes) {
 std::uint64_t Core::submit(CallOptions&& options) {
   compress_for(options);
   const std::lock_guard guard(mutex_);
+  if (max_copied_bytes_ != 0 && (options.flags & SLUICE_BORROW) == 0) {
+    const std::uint64_t bytes = std::uint64_t{options.payload.size()} + options.compressed.size();
+    if (copied_bytes_ != 0 && bytes != 0 && copied_bytes_ + bytes > max_copied_bytes_) return 0;
+    options.memory = Counted(copied_bytes_, bytes);
+  }
   return submit(std::move(options), monotonic_ns());
 }
 

@@ -100,6 +100,46 @@ TEST_F(LibraryServiceTest, AShutdownKeepsItsLimitAndEndsTheWaitsOfOtherThreads) 
   EXPECT_EQ(error.reason, SLUICE_CLOSED);
 }
 
+TEST_F(LibraryServiceTest, AnExplicitMemoryLimitRejectsCopiesUntilACallEnds) {
+  const std::string routers = router_.address();
+  sluice_options options{};
+  options.size = sizeof options;
+  options.name = "acme/test/batch/1";
+  options.tenant = 1;
+  options.routers = routers.c_str();
+  options.max_memory = 250'000;
+  sluice::Agent caller(options);
+  sluice::Agent server = agent(kServer);
+  server.serve("", [](const sluice::Message& message) { return std::string(message.text()); });
+  const std::string document(100'000, 'x');
+  sluice::Pending first = caller.async_request(kServer, document);
+  sluice::Pending second = caller.async_request(kServer, document);
+  try {
+    caller.async_request(kServer, document);
+    ADD_FAILURE() << "a third copy does not fit";
+  } catch (const sluice::Error& error) {
+    EXPECT_EQ(error.reason(), SLUICE_BUSY);
+    EXPECT_TRUE(error.retryable());
+  }
+  second.cancel();
+  sluice::Pending third = caller.async_request(kServer, document);
+  caller.send(kServer, document, sluice::CallOptions{});  // It needs no copy.
+  server.start();
+  EXPECT_EQ(first.get().text(), document);
+  EXPECT_EQ(third.get().text(), document);
+}
+
+TEST_F(LibraryServiceTest, TheDefaultMemoryLimitRejectsNoCall) {
+  const std::string document(SLUICE_MAX_MESSAGE_BYTES, 'x');
+  router_.set_up(false);
+  std::vector<sluice::Pending> calls;
+  calls.reserve(17);
+  for (int i = 0; i < 17; ++i)
+    EXPECT_NO_THROW(calls.push_back(asker_.async_request(kServer, document)));
+  calls.clear();
+  router_.set_up(true);
+}
+
 TEST_F(LibraryServiceTest, ASignalEndsAllThreadsThatWaitForMessages) {
   static sluice_agent* signalled = nullptr;
   sluice::Agent server = agent(kServer);

@@ -172,6 +172,25 @@ class AsyncTest(WithRouter, unittest.IsolatedAsyncioTestCase):
             finally:
                 self.router.send_signal(signal.SIGCONT)
 
+    async def test_calls_beyond_max_memory_share_their_payload_and_release_it(self):
+        document, changing = os.urandom(100_000), bytearray(100_000)
+        async with self.agent("asker", max_memory=250_000) as asker, self.agent("server") as server:
+            go_on = asyncio.Event()
+
+            @server.serve(parallel=1)
+            async def compare(message):
+                await go_on.wait()
+                return str(bytes(message.data) in (document, bytes(100_000)))
+
+            calls = [asyncio.create_task(asker.request(SERVER, data, 30)) for data in [document] * 20 + [changing]]
+            await reaches(asker, "sent", 21)
+            changing[:] = b"changed"
+            calls.pop(0).cancel()
+            go_on.set()
+            self.assertEqual([reply.text for reply in await asyncio.gather(*calls)], ["True"] * 20)
+            self.assertEqual([part.text async for part in asker.stream(SERVER, document)], ["True"])
+            self.assertEqual(asker._agent._lent, {})
+
     async def test_handlers_that_an_open_agent_adds_share_their_registrations(self):
         async with self.agent("asker") as asker, self.agent("server") as server:
             link, declared = server._agent, threading.Event()

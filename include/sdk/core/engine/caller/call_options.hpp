@@ -130,6 +130,7 @@ struct CallOptions {
   Bytes header_option = {};
   const RetryPolicy* retry = &kDefaultRetryPolicy;  // must not be null
   CallObserver* observer = nullptr;                 // If set, it gets the call's progress events.
+  Counted memory = {};  // The submitter can count the payload with this.
 };
 
 // Returns whether the preconditions of `is_ordered`, `batch_size` and `header_option` hold.
