@@ -169,6 +169,8 @@ class AcceptView : public FrameView {
 
   // Returns whether the offer was refused before, and has now reached the front of the queue.
   bool is_invitation() const noexcept { return raw().size.get() == kInvitationSize; }
+  // Returns whether an invitation comes from a replica that an operator has drained.
+  bool is_drained() const noexcept { return raw().offset.get() == 1; }
   // Returns a special message type of the caller's offers that the replica supports, or 0.
   std::uint16_t confirmed_type() const noexcept { return raw().message_type.get(); }
   // Returns the first four bytes of a stand-in's replica_id(), or 0. Invitations have none.

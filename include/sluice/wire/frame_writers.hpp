@@ -107,6 +107,7 @@ class AcceptWriter : public AnswerWriter {
 
   void set_transfer(std::uint64_t offer) noexcept { raw().transfer.set(offer); }
   void mark_invitation() noexcept { raw().size.set(kInvitationSize); }
+  void mark_drained() noexcept { raw().offset.set(1); }
   void confirm_type(std::uint16_t type) noexcept { raw().message_type.set(type); }
   void set_replica_tag(std::uint32_t tag) noexcept { raw().offset.set(tag); }
 };

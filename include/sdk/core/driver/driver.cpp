@@ -210,7 +210,8 @@ void Driver::set_routers(const RouterList& list, std::uint64_t now_ns) {
 std::uint64_t Driver::next_ns() const noexcept {
   return std::min({engine_.next_ns(), session_.next_ns(), routers_[router_].watch.next_ns(),
                    load_due_ns_, silence_.long_ns(), channels_.next_ns(), reporter_.next_ns(),
-                   lookups_due_ns_, terms_due_ns(), publisher_ ? publisher_->next_ns() : kNever});
+                   lookups_due_ns_, drain_check_.due_ns, terms_due_ns(),
+                   publisher_ ? publisher_->next_ns() : kNever});
 }
 
 void Driver::advance(std::uint64_t now_ns) {
@@ -258,6 +259,7 @@ void Driver::send(std::uint64_t now_ns) {
     forget_terms();
     session_.suspect(now_ns);
   }
+  if (engine_.needs_drain_check()) check_drain(now_ns);
   for (std::string& handshake : channels_.handshakes())
     send_request({router_, std::move(handshake)});
   channels_.handshakes().clear();
@@ -486,6 +488,7 @@ void Driver::note_first_registration(std::uint64_t now_ns) {
     // message has carried this value yet.
     engine_.options().incarnation =
         incarnation_at(std::max(time_at(now_ns).epoch_ns, session_.last_request_ns()));
+    engine_.set_drained_at_router(false, 0);
     forget_terms();
   }
 }

@@ -137,6 +137,13 @@ class Driver {
     RouterWatch watch;
   };
 
+  // The question whether an operator has drained this agent; see engine/server/rotation.hpp.
+  struct DrainCheck {
+    std::optional<std::uint32_t> lookup;  // It stays open after `due_ns`, for a late answer.
+    std::uint64_t due_ns = kNever;        // The engine waits for the answer until then.
+    bool is_drained = false;              // This is the latest answer.
+  };
+
   struct OpenLookup : Lookup {
     // When the query is sent again.
     std::uint64_t due_ns = 0;
@@ -178,6 +185,8 @@ class Driver {
   // Returns whether the reply belongs to an open lookup. Ends that lookup and calls its `on_reply`,
   // unless the reply is malformed or a temporary refusal.
   bool handle_lookup_reply(const Received& in);
+  // Starts the DrainCheck, or ends one that is overdue.
+  void check_drain(std::uint64_t now_ns);
   // Sends all held posts through the first router, and ignores errors.
   void send_held_posts();
   // Sends the session's due requests, counts them in `silence_`, and repeats the load report. After
@@ -247,6 +256,7 @@ class Driver {
   // The open lookups by their number, and when the next one must be repeated.
   std::map<std::uint32_t, OpenLookup> lookups_;
   std::uint64_t lookups_due_ns_ = kNever;
+  DrainCheck drain_check_;
   agent::LoadReport load_;
   // When the load is measured next, and whether it was above 0 at the last measurement.
   std::uint64_t load_due_ns_ = kNever;

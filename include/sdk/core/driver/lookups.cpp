@@ -4,6 +4,7 @@
 
 #include "sdk/core/driver/driver.hpp"
 #include "sluice/agent/refusal.hpp"
+#include "sluice/base/protobuf.hpp"
 
 namespace sluice::agentlib {
 
@@ -27,6 +28,35 @@ void Driver::repeat_lookups(std::uint64_t now_ns) {
   lookups_due_ns_ = kNever;
   for (auto& [number, open] : lookups_)
     send_lookup(number, open, now_ns);
+}
+
+// Looks the agent itself up. Invitations do not wait long for a slow or stopped control plane.
+void Driver::check_drain(std::uint64_t now_ns) {
+  constexpr std::uint64_t kWaitNs = 50 * kNsPerMs;
+  constexpr std::uint64_t kPauseNs = kNsPerSecond;  // This follows a check without a result.
+  const auto conclude = [this](std::uint64_t for_ns) {
+    drain_check_.due_ns = kNever;
+    engine_.set_drained_at_router(drain_check_.is_drained, for_ns);
+  };
+  if (drain_check_.due_ns != kNever) {
+    if (now_ns < drain_check_.due_ns) return;
+    engine_.set_time(now_ns);
+    return conclude(kPauseNs);
+  }
+  if (drain_check_.lookup) cancel_lookup(*drain_check_.lookup);
+  drain_check_.due_ns = now_ns + kWaitNs + (2 * engine_.router().round_trip_ns);
+  const auto on_reply = [this, conclude](const Result<std::string_view>& payload) {
+    const auto reply = payload ? read_resolve_reply(*payload) : std::nullopt;
+    if (reply) drain_check_.is_drained = reply->lists_draining;
+    conclude(reply ? Rotation::kFreshNs : kPauseNs);
+  };
+  const Id& self = engine_.options().self;
+  drain_check_.lookup = resolve(
+      {.query =
+           ProtobufWriter().bytes(2, {reinterpret_cast<const char*>(&self), sizeof self}).take(),
+       .on_reply = on_reply,
+       .may_send = [this] { return drain_check_.due_ns != kNever; }},
+      now_ns);
 }
 
 // Returns whether the reply belongs to a lookup.

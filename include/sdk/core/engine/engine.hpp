@@ -141,6 +141,13 @@ class Engine {
   // Takes back a stream's first chunk, in order to deliver the stream as one message.
   bool join(MessagePtr& first) { return server_.streams().join(first); }
 
+  // A drain at the router. After the first set_drained_at_router(), invitations may wait for the
+  // next one. Its answer holds for `for_ns` from the engine's time.
+  bool needs_drain_check() const noexcept { return server_.admission().rotation().needs_answer(); }
+  void set_drained_at_router(bool is_drained, std::uint64_t for_ns) noexcept {
+    server_.admission().set_drained(is_drained, inputs_.now_ns + for_ns);
+  }
+
   // Shutdown, and passing the agent's name to a successor.
   void drain(std::uint64_t posts_until_ns, std::uint64_t now_ns) {
     server_.shutdown().drain(posts_until_ns, now_ns);

@@ -5,6 +5,7 @@
 
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/protobuf.hpp"
+#include "sluice/base/traits.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -79,6 +80,15 @@ bool read_signer(std::string_view text, TenantTrust::Signer& signer) {
   });
 }
 
+bool is_draining_member(std::string_view member) {
+  constexpr std::uint32_t kCapabilities = 5;
+  bool is_draining = false;
+  each_field(member, [&](const ProtobufField& field) {
+    is_draining |= field.number == kCapabilities && field.bytes == kDrainingName;
+  });
+  return is_draining;
+}
+
 }  // namespace
 
 std::optional<RegisterReply> read_register_reply(std::string_view payload) {
@@ -147,11 +157,19 @@ std::optional<RegisterReply> read_register_reply(std::string_view payload) {
 }
 
 std::optional<ResolveReply> read_resolve_reply(std::string_view payload) {
-  enum : std::uint8_t { kAddress = 4, kLease = 5, kSelected = 20, kTrust = 22, kTrustMac = 23 };
+  enum : std::uint8_t {
+    kMembers = 3,
+    kAddress = 4,
+    kLease = 5,
+    kSelected = 20,
+    kTrust = 22,
+    kTrustMac = 23
+  };
   ResolveReply reply;
   bool is_inner_whole = true;
   const bool is_whole = each_field(payload, [&](const ProtobufField& field) {
     read_common(field, reply);
+    if (field.number == kMembers) reply.lists_draining |= is_draining_member(field.bytes);
     if (field.number == kAddress) reply.address = value_in<Id>(field.bytes);
     if (field.number == kLease) reply.lease_s = std::min<std::uint64_t>(field.value, 86'400);
     if (field.number == kSelected) is_inner_whole = read_selected(field.bytes, reply);

@@ -64,6 +64,7 @@ struct ResolveReply : RouterReply {
   bool stalled = false;        // A router has only just fallen silent, so a retry may succeed.
   std::string_view trust;      // A serialised Trust message, which `trust_mac` authenticates.
   std::string_view trust_mac;
+  bool lists_draining = false;  // One of the agents in the reply is being drained.
 };
 
 // What an agent needs to authenticate the agents of one tenant (Trust in agent.proto).

@@ -52,6 +52,12 @@ class ReplicaSelection : public Offer {
   bool accepts_invitation_of(const Id& replica) const noexcept {
     return !is_conversation_ || was_targeted() || occupied_.empty() || occupied_.back() == replica;
   }
+  // Returns whether the call also waits at another replica whose invitation it would accept.
+  bool has_alternative_to(const Id& replica) const noexcept {
+    return std::ranges::any_of(occupied_, [&](const Id& other) {
+      return other != replica && accepts_invitation_of(other);
+    });
+  }
   // Names the process that has returned the request. Its accept frames are ignored for a while,
   // because it could otherwise win the call again before a distant replica can answer.
   void avoid(std::uint64_t incarnation) noexcept { avoided_ = incarnation; }

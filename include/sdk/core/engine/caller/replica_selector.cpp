@@ -19,6 +19,15 @@ bool handle_targeted_answer(Call& call, const Peer& replica) noexcept {
   return selection != nullptr && selection->handle_targeted_answer(replica.id());
 }
 
+// A drained replica gets only the requests that no other replica would take.
+bool follows_invitation(const Call& call, const Peer& replica, AcceptView invitation) noexcept {
+  const auto* selection = call.as<ReplicaSelection>();
+  if (selection == nullptr) return true;
+  if (!selection->accepts_invitation_of(replica.id())) return false;
+  return !invitation.is_drained() || call.attempts.missing_ns != 0 ||
+         !selection->has_alternative_to(replica.id());
+}
+
 }  // namespace
 
 void ReplicaSelector::handle_accept(Peer& peer, AcceptView accept, std::uint64_t now_ns) {
@@ -34,8 +43,7 @@ void ReplicaSelector::handle_accept(Peer& peer, AcceptView accept, std::uint64_t
   if (call != nullptr && call->is<FanOut>() && !call->offer()->is_direct)
     calls_.add_child(*call, peer, now_ns);
   const bool is_wanted = call != nullptr && !call->is<FanOut>() &&
-                         (!is_invitation || call->is<Connecting>() ||
-                          call->as<ReplicaSelection>()->accepts_invitation_of(peer.id()));
+                         (!is_invitation || follows_invitation(*call, peer, accept));
   if (!is_wanted) {
     if (is_invitation && !is_following_invitation(peer, accept.transfer()))
       offers_.return_ticket(peer, accept.transfer());

@@ -48,6 +48,7 @@ bool Admission::has_free_slot(const HandlerSlots& slots) const noexcept {
 
 Admission::Verdict Admission::judge(const Candidate& offer, std::uint64_t now_ns) {
   constexpr std::uint64_t kTicketNs = 10 * kNsPerSecond;  // its sender asks other members, too
+  if (offer.is_routed) rotation_.note_routed(offer.ticket.capability, now_ns);
   if (const auto open = find(offer.ticket.from, offer.ticket.transfer);
       open != invitations_.end()) {
     open->is_sent = false;
@@ -56,7 +57,8 @@ Admission::Verdict Admission::judge(const Candidate& offer, std::uint64_t now_ns
   }
   HandlerSlots& slots = slots_[slots_of(offer.sent_to)];
   if (slots.line.empty() && wait(offer.sent_to, now_ns) == Wait::kNone &&
-      (!offer.ticket.needs_free_slot || has_free_slot(slots)))
+      (!offer.ticket.needs_free_slot || has_free_slot(slots)) &&
+      (offer.is_routed || rotation_.state(offer.ticket.capability, now_ns) == Rotation::State::kIn))
     return Verdict::kTake;
   if (offer.sender != SenderKind::kTakesTurns) return judge_older(offer, slots, now_ns);
   if (offer.is_request) add_ticket(slots, offer.ticket, kTicketNs, now_ns);
@@ -131,6 +133,11 @@ std::optional<OfferTicket> Admission::pop_invitation(std::uint64_t now_ns) {
   }
   is_due_ = next != invitations_.end();
   if (!is_due_) return std::nullopt;
+  if (rotation_.state(next->ticket.capability, now_ns) == Rotation::State::kUnknown) {
+    rotation_.request_answer();
+    is_due_ = false;
+    return std::nullopt;
+  }
   next->is_sent = true;
   if (next->ticket.until_ns != 0) return next->ticket;  // a repetition gains no time
   // A sender whose host stands still for a moment should not lose a turn for which it has waited

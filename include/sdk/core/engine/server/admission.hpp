@@ -15,6 +15,7 @@
 #include "sdk/core/engine/common/events.hpp"
 #include "sdk/core/engine/common/timers.hpp"
 #include "sdk/core/engine/server/intake.hpp"
+#include "sdk/core/engine/server/rotation.hpp"
 #include "sdk/core/engine/server/turns.hpp"
 #include "sluice/base/ids.hpp"
 
@@ -69,6 +70,7 @@ class Admission {
     SenderKind sender = SenderKind::kTakesTurns;
     bool is_request = true;  // Its sender waits for the handler. One-way messages get no ticket.
     bool is_whole = false;   // it contains the message
+    bool is_routed = false;  // A router has chosen this replica for it.
   };
   enum class Verdict : std::uint8_t {
     kTake,
@@ -121,8 +123,14 @@ class Admission {
     return ticket_count_ != 0 && ready_.empty() && !is_blocked_ && !backlog_.is_idle();
   }
   // Returns the ticket whose sender must now get an invitation, if any. It fills free slots and
-  // creates invitations as needed, and starts the invitation's expiry time.
+  // creates invitations as needed, and starts the invitation's expiry time. An invitation waits
+  // while the Rotation needs an answer.
   std::optional<OfferTicket> pop_invitation(std::uint64_t now_ns);
+  const Rotation& rotation() const noexcept { return rotation_; }
+  void set_drained(bool is_drained, std::uint64_t until_ns) noexcept {
+    rotation_.set_answer(is_drained, until_ns);
+    is_due_ = is_due_ || !invitations_.empty();
+  }
   // Discards all tickets and invitations.
   void close();
 
@@ -246,6 +254,7 @@ class Admission {
   Turns between_handlers_;
   Backlog backlog_;  // measures how fast the program fetches `ready_`, and detects stalls
   Invitations invitations_;
+  Rotation rotation_;
   std::size_t ticket_count_ = 0;  // tickets in all lines
   std::uint32_t holds_ = 0;       // invitations for which the program waits
   std::uint64_t handled_bytes_ = 0;

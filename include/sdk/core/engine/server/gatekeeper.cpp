@@ -78,18 +78,22 @@ Admission::Verdict Gatekeeper::judge_offer(Peer& peer, const Received& in, Messa
   const std::uint64_t age_ns = is_deaf   ? 0
                                : has_age ? frame.age_ms() * kNsPerMs
                                          : history.refused_offers.age_ns(transfer, now_ns);
+  const bool is_routed = (in.envelope.flags & message_flag::kCapability) != 0;
+  const bool is_targeted = frame.kind() == FrameKind::kOffer && OfferView(frame).is_targeted();
   const OfferTicket ticket{
       .from = peer.id(),
       .transfer = transfer,
       .turn = {now_ns - std::min(age_ns, now_ns), in.envelope.traffic_class()},
       .answer_ns = std::max(history.answer_ns, peer.sender().path().round_trip_ns()),
-      .needs_free_slot = history.policy.needs_free_slot};
+      .needs_free_slot = history.policy.needs_free_slot,
+      .capability = is_routed || is_targeted ? addressed(in.envelope) >> 8 : 0};
   const Admission::Verdict verdict =
       admission_.judge({.ticket = ticket,
                         .sent_to = addressed(in.envelope),
                         .sender = kind_of(peer),
                         .is_request = is_request(frame),
-                        .is_whole = frame.kind() == FrameKind::kPiece},
+                        .is_whole = frame.kind() == FrameKind::kPiece,
+                        .is_routed = is_routed},
                        now_ns);
   if (verdict != Admission::Verdict::kRefuse) return verdict;
   if (!has_age) history.refused_offers.note(transfer, now_ns);
@@ -255,6 +259,8 @@ bool Gatekeeper::write_invitation(Datagram& out, std::uint64_t now_ns) {
   AcceptWriter accept(out.head.frame);
   accept.set_transfer(ticket->transfer);
   accept.mark_invitation();
+  if (admission_.rotation().state(ticket->capability, now_ns) == Rotation::State::kDrained)
+    accept.mark_drained();
   complete_accept(history, accept);
   return true;
 }

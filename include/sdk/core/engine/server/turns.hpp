@@ -130,6 +130,7 @@ struct OfferTicket {
   // How long the sender needs to follow an invitation.
   std::uint64_t answer_ns = 0;
   bool needs_free_slot = false;  // The request must not wait at this agent.
+  std::uint64_t capability = 0;  // as in Rotation::state()
 };
 
 // The tickets for one handler, ordered by priority and age.
