@@ -11,6 +11,7 @@
 #include "config/schema/keys.hpp"
 #include "config/schema/table_gateway.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/base/misleading_text.hpp"
 
 namespace sluice::config {
 namespace gateway_file {
@@ -210,6 +211,20 @@ std::vector<std::string> gateway_warnings(const Gateway& gateway) {
     warnings.push_back(fmt::format(
         "gateway.sign-in.blocked: {} is one name, including its blank; separate users with commas",
         config::cited(user)));
+  }
+  const auto check = [&](std::string_view key, std::span<const std::string> texts) {
+    for (const std::string& text : texts) {
+      if (!has_foreign_blank(text)) continue;
+      warnings.push_back(
+          fmt::format("gateway.{}: {} {}", key, config::cited(text), kHasForeignBlank));
+    }
+  };
+  for (const GatewayKey& key : gateway_keys(gateway))
+    check(key.name, {&key.value, 1});
+  for (const Grant& grant : gateway.sign_in.grants) {
+    check("sign-in.grants", {&grant.claim, 1});
+    check("sign-in.grants", {&grant.has, 1});
+    check("sign-in.grants", grant.tools);
   }
   return warnings;
 }

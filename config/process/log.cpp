@@ -12,6 +12,7 @@
 #include "config/process/journal.hpp"
 #include "config/process/log_records.hpp"
 #include "config/process/log_thread.hpp"
+#include "sluice/base/misleading_text.hpp"
 #include "sluice/base/text.hpp"
 #include "sluice/base/utf8.hpp"
 
@@ -70,7 +71,7 @@ class WriterSink final : public spdlog::sinks::sink {
     lines.reserve(2 * events.size());
     while (!events.empty())
       lines.append(start).append(cut(events, '\n')) += '\n';
-    writer_->write(JournalPriority::kInfo, std::move(lines));
+    writer_->write(JournalPriority::kInfo, without_bidi_controls(std::move(lines)));
   }
   void flush() override { writer_->flush(); }
   void set_pattern(const std::string& pattern) override {
@@ -85,7 +86,7 @@ class WriterSink final : public spdlog::sinks::sink {
                              const spdlog::details::log_msg& message) {
     spdlog::memory_buf_t line;
     formatter.format(message, line);
-    return {line.data(), line.size()};
+    return without_bidi_controls({line.data(), line.size()});
   }
 
  private:

@@ -9,6 +9,7 @@
 
 #include "config/schema/endpoint_hint.hpp"
 #include "config/schema/units.hpp"
+#include "sluice/base/misleading_text.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::config {
@@ -383,6 +384,10 @@ void read(const Place& place, const Node& node, const Rule& rule, std::string& o
   }
   const Syntax& syntax = rule.syntax ? *rule.syntax : kAnyText;
   if (!syntax.ok(*text)) return refuse(place, node, allowed(rule, out));
+  if (has_foreign_blank(*text)) {
+    place.report.warn(node.mark, to_string(place.path),
+                      fmt::format("{} {}", config::cited(*text), kHasForeignBlank));
+  }
   out = *text;
 }
 

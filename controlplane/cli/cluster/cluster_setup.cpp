@@ -18,6 +18,7 @@
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/base64.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/base/utf8.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -53,7 +54,7 @@ std::vector<Value> missing_keys(const config::Cluster& present, const config::Jo
       join.children.push_back(text({}, printable(address)));
     keys.push_back(std::move(join));
   }
-  if (present.label != token->label) keys.push_back(text("label", printable(token->label)));
+  if (present.label != token->label) keys.push_back(text("label", without_controls(token->label)));
   if (present.encryption == token->keys.empty()) {
     keys.push_back(bare("encryption", token->keys.empty() ? "false" : "true"));
   }

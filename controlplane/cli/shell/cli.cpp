@@ -16,6 +16,7 @@
 #include "controlplane/cli/shell/router_socket.hpp"
 #include "controlplane/cli/shell/tenant_names.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/base/misleading_text.hpp"
 
 namespace sluice::cli {
 
@@ -101,9 +102,20 @@ int cannot_write(const Environment& environment, int error) {
                    "cannot write to standard output: " + std::generic_category().message(error));
 }
 
-}  // namespace
+// Output that must stay exact for programs, such as JSON and CSV, cannot use printable().
+Environment without_reordering(const Environment& environment) {
+  Environment safe = environment;
+  safe.err = [&](std::string_view text) {
+    environment.err(with_escaped_bidi_controls(std::string(text)));
+  };
+  if (!environment.terminal) return safe;
+  safe.out = [&](std::string_view text) {
+    return environment.out(with_escaped_bidi_controls(std::string(text)));
+  };
+  return safe;
+}
 
-int run(std::span<const std::string> words, const Environment& environment) {
+int parse_and_perform(std::span<const std::string> words, const Environment& environment) {
   if (words.empty()) {
     environment.err(help_for({}, environment.columns));
     return kWrongUsage;
@@ -124,6 +136,12 @@ int run(std::span<const std::string> words, const Environment& environment) {
   const std::string hint = failure_hint(*args, error);
   return fail_with(environment, usage ? kWrongUsage : kFailed,
                    hint.empty() ? error.message() : error.message() + '\n' + hint);
+}
+
+}  // namespace
+
+int run(std::span<const std::string> words, const Environment& environment) {
+  return parse_and_perform(words, without_reordering(environment));
 }
 
 int write_all(int fd, std::string_view text) {

@@ -7,6 +7,7 @@
 #include <ctime>
 
 #include "controlplane/cli/shell/json.hpp"
+#include "sluice/base/misleading_text.hpp"
 #include "sluice/base/utf8.hpp"
 
 namespace sluice::cli {
@@ -72,7 +73,7 @@ std::string words(std::string_view label) {
 }
 
 std::string printable(std::string_view text) {
-  return without_controls(text);
+  return without_bidi_controls(without_controls(text));
 }
 
 std::string printable_lines(std::string_view text) {

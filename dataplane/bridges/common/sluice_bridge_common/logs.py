@@ -4,7 +4,7 @@ import logging
 import re
 import sys
 
-CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f]")
+CONTROLS = re.compile("[\x00-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")  # These include bidirectional controls.
 
 
 def plain(text: str) -> str:

@@ -56,6 +56,14 @@ class ProcessLogTest : public testing::Test {
   std::string folder_;
 };
 
+TEST_F(ProcessLogTest, BidirectionalControlsAreReplacedButRightToLeftTextIsNot) {
+  ASSERT_TRUE(ProcessLog::open({.file = folder_ + "/log"}, "dataplane"));
+  spdlog::info("event=one text={}", "a\u202eb\u202c \u05d0\u05d1\u200f");
+  log_records("event=two text=\u2067c\u2069\n");
+  EXPECT_TRUE(text("log").contains("event=one text=a?b? \u05d0\u05d1\u200f\n"));
+  EXPECT_TRUE(text("log").contains("event=two text=?c?\n"));
+}
+
 TEST_F(ProcessLogTest, LinesAreKeysAndValuesAndRespectTheLevel) {
   config::Log settings;
   settings.file = folder_ + "/log";

@@ -258,6 +258,7 @@ class TextTest(unittest.TestCase):
         error = ValueError("\x1b[31m\nsluice: forged")
         record = logging.LogRecord("", 0, "", 0, "%s", ("a\x9b\nb",), (ValueError, error, None))
         self.assertEqual(logs.Formatter("%(message)s").format(record), "a??b\n  ValueError: ?[31m\n  sluice: forged")
+        self.assertEqual(logs.plain("a\u202eb\u2067 \u05d0\u05d1\u200f"), "a?b? \u05d0\u05d1\u200f")
 
     def test_wrong_arguments(self):
         for arguments in ("--mcp t", "--mcp T -- x", "--mcp t=ftp://x", "--mcp t=http://x -- x", "--mcp a --mcp b -- x",
