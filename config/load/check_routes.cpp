@@ -16,20 +16,6 @@
 namespace sluice::config {
 namespace {
 
-// Returns the address without the bits behind the prefix.
-IpAddress network_of(IpAddress address, unsigned length) {
-  for (unsigned bit = length + (address.is_v4() ? 96 : 0); bit < 128; ++bit)
-    address.bytes[bit / 8] &= static_cast<std::uint8_t>(~(0x80U >> bit % 8));
-  return address;
-}
-
-bool has_in_subnet(const Port& port, const IpAddress& address) {
-  return std::ranges::any_of(port.addresses, [&](const Prefix& own) {
-    return own.address.family() == address.family() &&
-           network_of(own.address, own.length) == network_of(address, own.length);
-  });
-}
-
 // A value that was refused keeps its default, the unspecified address, and is not reported again.
 class RouteChecks {
  public:

@@ -8,6 +8,7 @@
 #include "config/load/agents_file.hpp"
 #include "config/load/check_jobs.hpp"
 #include "config/load/check_seal.hpp"
+#include "config/load/lost_traffic.hpp"
 #include "config/load/reachable.hpp"
 #include "config/load/reader.hpp"
 #include "config/load/rule_lines.hpp"
@@ -232,6 +233,14 @@ void warn_of_keys_within(const Node& document, Report& report, const Config& con
   }
 }
 
+void warn_of_lost_traffic(const Node& document, Report& report, const Config& config) {
+  for (const auto find : {unreachable_agents, hidden_rules}) {
+    for (TrafficWarning& warning : find(config))
+      report.warn(mark_of(document, warning.where), text_of(warning.where),
+                  std::move(warning.message));
+  }
+}
+
 Checked check_with(std::string_view text, const std::string& filename, Files files,
                    const ReadNamed& saved, Seal at_least = Seal::kOff,
                    const ExistingRules& existing = {}) {
@@ -253,6 +262,7 @@ Checked check_with(std::string_view text, const std::string& filename, Files fil
     loader.check_content_rules(files, existing);
     check_seal(*document, loader.rule_sources(), checked.config, at_least, report);
     check_jobs(*document, checked.config, report);
+    if (report.count() == 0) warn_of_lost_traffic(*document, report, checked.config);
   }
   report_foreign_blank(text, report);
   report.finish(checked);

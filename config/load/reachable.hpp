@@ -13,4 +13,9 @@ namespace sluice::config {
 // another host can have it.
 std::string why_unreachable(const Config& config, const IpAddress& address);
 
+// Returns the address without the bits behind the prefix.
+IpAddress network_of(IpAddress address, unsigned length);
+bool is_in_subnet(const Prefix& subnet, const IpAddress& address);
+bool has_in_subnet(const Port& port, const IpAddress& address);
+
 }  // namespace sluice::config

@@ -7,6 +7,7 @@
 
 #include "config/change/named_files.hpp"
 #include "config/formats/capture.hpp"
+#include "config/load/lost_traffic.hpp"
 #include "config/load/rule_lines.hpp"
 #include "config/os/rule_program.hpp"
 #include "controlplane/cli/config/this_router.hpp"
@@ -245,7 +246,18 @@ Outcome rule_check(Context& c) {
       to.set_compile_ms(costs.milliseconds);
     }
   }
-  return show(c, Result<api::CheckRulesReply>(std::move(reply)), render_check);
+  std::vector<std::string> warnings;
+  for (config::TrafficWarning& hidden : config::hidden_rules(*config))
+    warnings.push_back(std::move(hidden.message));
+  if (c.json) {
+    c.print(
+        JsonWriter().begin_object().fields(reply).list("warnings", warnings).end_object().take());
+    return kDone;
+  }
+  c.print(render_check(reply, c.paint));
+  for (const std::string& warning : warnings)
+    c.print(fmt::format("{}: rule {}\n", c.paint.warn("warning"), warning));
+  return kDone;
 }
 
 Outcome rule_test(Context& c) {

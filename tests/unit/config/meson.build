@@ -7,7 +7,7 @@ test('config', executable('config_test',
   'load/jobs_test.cpp', 'load/shorthand_test.cpp', 'change/effects_test.cpp',
   'load/memory_need_test.cpp', 'load/seal_test.cpp', 'os/rule_program_test.cpp', 'os/spawn_test.cpp',
   'os/whole_file_test.cpp', 'schema/gateway_page_test.cpp', 'schema/keys_test.cpp', 'schema/places_test.cpp',
-  'schema/saved_files_test.cpp', 'schema/values_test.cpp',
+  'schema/saved_files_test.cpp', 'schema/values_test.cpp', 'load/lost_traffic_test.cpp',
   dependencies: [config_dep, formats_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 90)
 subdir('process')

@@ -53,10 +53,11 @@ TEST(SealChecks, APatternNeedsReadablePayloads) {
                              HasSubstr("set tenants.one.seal-readable to true")));
   EXPECT_THAT(warnings(with("seal: offered, seal-readable: true", pattern)), IsEmpty());
   EXPECT_THAT(warnings(with("seal: off", pattern)), IsEmpty());
-  EXPECT_THAT(warnings(with("seal: offered, seal-readable: true, allow: [{tenant: 2, "
-                            "capabilities: [pay]}]",
-                            "  - {id: 2, name: two, seal: offered, " + kKey + "}\n" + pattern)),
-              ElementsAre(HasSubstr("cannot read calls to tenant two")));
+  EXPECT_THAT(
+      warnings(with("seal: offered, seal-readable: true, allow: [{tenant: 2, "
+                    "capabilities: [pay]}]",
+                    "  - {id: 2, name: two, seal: offered, " + kKey + "}\n" + pattern)),
+      ElementsAre(HasSubstr("cannot read calls to tenant two"), HasSubstr("no allow entry")));
 }
 
 TEST(SealChecks, APatternMakesPayloadsReadableIfSealingIsOnlyOffered) {
@@ -102,9 +103,10 @@ TEST(SealChecks, RequiredNamesWhatItEnds) {
               HasSubstr("it has no key"));
   EXPECT_THAT(warnings(with("seal: required, dead-letters: 5")),
               ElementsAre(HasSubstr("no payload is kept")));
-  EXPECT_THAT(warnings(with("seal: required",
-                            "  - {id: 2, name: two, allow: [{tenant: 1, capabilities: [pay]}]}")),
-              ElementsAre(HasSubstr("set 'seal: offered' for tenant two")));
+  EXPECT_THAT(
+      warnings(with("seal: required",
+                    "  - {id: 2, name: two, allow: [{tenant: 1, capabilities: [pay]}]}")),
+      ElementsAre(HasSubstr("set 'seal: offered' for tenant two"), HasSubstr("no allow entry")));
 }
 
 TEST(SealChecks, AFileCanBeCheckedAsIfItSealed) {

@@ -104,7 +104,8 @@ TEST_F(SavedFiles, AgentsFileFromASpreadsheet) {
   for (const auto& text : forms_of(table)) {
     save("agents", text);
     const auto result = with(more);
-    ASSERT_EQ(said(result), "");
+    ASSERT_TRUE(result.ok() && result.warnings.size() == 1) << said(result);
+    EXPECT_EQ(result.warnings[0].message, "the column 'Note' is ignored");
     std::string agents;
     result.config.file_agents.for_each([&](const StaticAgent& agent) {
       agents += agent.name + " " + sluice::to_string(agent.endpoint) + " " +

@@ -343,8 +343,10 @@ TEST(Tenants, AllowOthersByCapabilityAndHaveNames) {
         "allow: [{tenant: 2, capabilities: []}, 2]"}) {
     EXPECT_TRUE(only_mistake(with(bad)).starts_with("f:6:")) << bad;
   }
-  EXPECT_EQ(check_text(with("allow: [2, 3, 2]"), "f").warnings.size(), 1U);
-  EXPECT_TRUE(check_text(with("allow: [{tenant: 2, capabilities: ['**']}]"), "f").warnings.empty());
+  // Plain numbers get one warning, and each tenant without an entry for the replies gets another.
+  EXPECT_EQ(check_text(with("allow: [2, 3, 2]"), "f").warnings.size(), 3U);
+  EXPECT_EQ(check_text(with("allow: [{tenant: 2, capabilities: ['**']}]"), "f").warnings.size(),
+            1U);
 }
 
 TEST(Tenants, AreRead) {
