@@ -9,6 +9,7 @@
 
 #include "config/change/record_file.hpp"
 #include "config/change/rewrite.hpp"
+#include "config/change/spelling.hpp"
 #include "config/schema/yaml_hints.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
@@ -155,10 +156,14 @@ Result<Merged> merge(const Candidate& candidate, const std::string& file_text, b
   auto now = document_of(file_text, "the file");
   for (const auto* document : {&base, &mine, &std::as_const(now)})
     if (!*document) return std::unexpected(document->error());
-  const auto theirs = changes_between(*base, *now);
+  Node present = *now;
+  Node wanted = *mine;
+  keep_spelling(present, *base);
+  keep_spelling(wanted, present);
+  const auto theirs = changes_between(*base, present);
   Merged merged{.candidate = candidate, .conflicts = {}};
   merged.candidate.base = merged.candidate.stem = file_text;
-  for (const KeyChange& change : changes_between(*base, *mine)) {
+  for (const KeyChange& change : changes_between(*base, wanted)) {
     const bool conflicts = std::ranges::any_of(theirs, [&](const KeyChange& other) {
       return overlap(change.path, other.path) && !same_end(change, other);
     });

@@ -14,19 +14,14 @@ namespace sluice::config {
 namespace {
 
 std::string_view name_of_item(const Node& item) {
-  if (item.is_scalar()) return item.text;
-  for (const std::string_view key : {"name", "id", "address", "hosts", "to", "tenant", "has"}) {
-    const Node* const name = item.find(key);
-    if (name != nullptr && name->is_scalar()) return name->text;
-  }
-  return "?";
+  const Node* const name = naming_value(item);
+  return name != nullptr ? std::string_view(name->text) : "?";
 }
 
 // Returns the kind in which to create a missing value: a list if the table of keys says so,
 // otherwise a map.
 Node::Kind kind_of_missing(const KeyInfo* info) {
-  return info != nullptr && info->kind == KeyInfo::Kind::kList ? Node::Kind::kList
-                                                               : Node::Kind::kMap;
+  return info != nullptr && info->has_items() ? Node::Kind::kList : Node::Kind::kMap;
 }
 
 std::optional<std::size_t> index_of_child(const Node& parent, const std::string& name) {
@@ -78,15 +73,20 @@ bool holds_items(const Node* node) {
 void compare_values(const KeyPath& path, const Node* before, const Node* after,
                     std::vector<KeyChange>& out);
 
-// Whether the items that are in both lists have the same order in both.
-bool has_same_order(const std::vector<std::string>& before, const std::vector<std::string>& after) {
+// Whether the items that are in both lists have the same order in both. With `is_strict`, new items
+// must also come last.
+bool has_same_order(const std::vector<std::string>& before, const std::vector<std::string>& after,
+                    bool is_strict) {
   std::unordered_map<std::string_view, std::size_t> places;
   for (std::size_t i = 0; i < before.size(); ++i)
     places.emplace(before[i], i);
   std::size_t least = 0;
   for (const auto& name : after) {
     const auto found = places.find(name);
-    if (found == places.end()) continue;
+    if (found == places.end()) {
+      if (is_strict) least = before.size();
+      continue;
+    }
     if (found->second < least) return false;
     least = found->second;
   }
@@ -107,7 +107,7 @@ void compare_children(const KeyPath& path, const Node* before, const Node* after
   const auto old_names = names_of(before);
   const auto new_names = names_of(after);
   const bool lists = holds_items(before) && holds_items(after);
-  if (lists && !has_same_order(old_names, new_names)) {
+  if (lists && !has_same_order(old_names, new_names, is_ordered_list(path))) {
     out.push_back({path, *before, *after});
     return;
   }
@@ -158,6 +158,19 @@ void compare_values(const KeyPath& path, const Node* before, const Node* after,
 
 std::string text_of_path(const KeyPath& path) {
   return fmt::format("{}", fmt::join(path, "."));
+}
+
+const Node* naming_value(const Node& item) {
+  if (item.is_scalar()) return &item;
+  for (const std::string_view key : {"name", "id", "address", "hosts", "to", "tenant", "has"}) {
+    const Node* const name = item.find(key);
+    if (name != nullptr && name->is_scalar()) return name;
+  }
+  return nullptr;
+}
+
+bool is_ordered_list(const KeyPath& path) {
+  return path.size() == 1 && path[0] == "rules";
 }
 
 std::vector<std::string> names_of_items(const Node& list) {

@@ -20,10 +20,14 @@ std::string text_of_path(const KeyPath& path);  // "ports.agents.mtu"
 // Names the items of a list. A map is named by its key `name`, else `id` or `address`; a single
 // value by its text. Repeated names get the suffix "#2", "#3", ...
 std::vector<std::string> names_of_items(const Node& list);
+// Returns the value by which an item is named; null if it has none.
+const Node* naming_value(const Node& item);
+// Whether the position of an item decides its effect, as that of a content rule does.
+bool is_ordered_list(const KeyPath& path);
 // Whether the items of this list are maps, so that they have keys of their own.
 bool has_map_items(const Node& list);
 
-// Whether two values mean the same. The order of the keys of a map has no meaning.
+// Whether two values are written alike, apart from the order of the keys of maps. See spelling.hpp.
 bool same_value(const Node& a, const Node& b);
 // Like same_value(), for whole documents: an empty section equals a missing one.
 bool same_document(const Node& a, const Node& b);
@@ -48,6 +52,7 @@ struct KeyChange {
   std::optional<Node> after;
 };
 // The differences, as small as possible: single values, and whole items that were added or removed.
+// A list whose order has changed is reported as a whole.
 std::vector<KeyChange> changes_between(const Node& before, const Node& after);
 
 }  // namespace sluice::config

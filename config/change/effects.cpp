@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "config/change/candidate.hpp"
+#include "config/change/named_key.hpp"
 #include "config/change/takeover.hpp"
 #include "config/change/yaml_text.hpp"
 #include "config/load/memory_need.hpp"
@@ -26,10 +27,15 @@ Node effective_settings(Config config) {
 
 std::vector<ShownChange> indirect_changes(const Config& before, const Config& after,
                                           const std::vector<ShownChange>& direct) {
-  std::set<std::string_view> edited;
-  for (const ShownChange& change : direct)
+  const Node settings = effective_settings(after);
+  auto changes = shown_changes(effective_settings(before), settings);
+  std::set<std::string, std::less<>> edited;
+  for (const ShownChange& change : direct) {
+    // The file may spell the name of an item in another way than `config show`.
+    const auto key = find_key(change.key, settings, false);
+    edited.insert(key ? text_of_path(key->path) : change.key);
     edited.insert(change.key);
-  auto changes = shown_changes(effective_settings(before), effective_settings(after));
+  }
   std::erase_if(changes, [&](const ShownChange& change) {
     // `config show` omits some defaults, so a key can appear or disappear without a change.
     if (change.before == "-" || change.after == "-" || change.before.ends_with("(default)") ||

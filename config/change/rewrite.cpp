@@ -19,6 +19,23 @@ namespace {
 
 constexpr std::size_t kNone = ~std::size_t{0};
 
+// Keeps the longest ascending sequence of positions, so that as few items as possible move.
+void keep_longest_ascent(std::vector<std::size_t>& items) {
+  std::vector<std::size_t> ends;  // by length: the index at which the best sequence ends
+  std::vector<std::size_t> previous(items.size(), kNone);
+  for (std::size_t i = 0; i < items.size(); ++i) {
+    if (items[i] == kNone) continue;
+    const auto end =
+        std::ranges::lower_bound(ends, items[i], {}, [&](std::size_t at) { return items[at]; });
+    if (end != ends.begin()) previous[i] = *(end - 1);
+    (end == ends.end() ? ends.emplace_back() : *end) = i;
+  }
+  std::vector<std::size_t> kept(items.size(), kNone);
+  for (std::size_t i = ends.empty() ? kNone : ends.back(); i != kNone; i = previous[i])
+    kept[i] = items[i];
+  items = std::move(kept);
+}
+
 // Returns for each wanted item the position of the old item that it replaces, or kNone. The
 // positions are in ascending order.
 std::vector<std::size_t> old_items(const Node& old, const Node& wanted) {
@@ -27,16 +44,14 @@ std::vector<std::size_t> old_items(const Node& old, const Node& wanted) {
   for (std::size_t i = 0; i < names.size(); ++i)
     by_name.emplace(names[i], i);
   std::vector<std::size_t> items;
-  std::vector<bool> taken(names.size());
-  std::size_t next = 0;
   for (const std::string& name : names_of_items(wanted)) {
     const auto found = by_name.find(name);
-    const bool continues = found != by_name.end() && found->second >= next;
-    items.push_back(continues ? found->second : kNone);
-    if (!continues) continue;
-    taken[found->second] = true;
-    next = found->second + 1;
+    items.push_back(found != by_name.end() ? found->second : kNone);
   }
+  keep_longest_ascent(items);
+  std::vector<bool> taken(names.size());
+  for (const std::size_t item : items)
+    if (item != kNone) taken[item] = true;
   // An item with another name at the same place was renamed.
   if (items.size() != names.size()) return items;
   const auto renamed = [&](std::size_t i) { return items[i] == kNone && !taken[i]; };
@@ -180,18 +195,31 @@ class Rewriter {
     lines.push_back(end);
     const std::size_t indent = source_.indentation(lines[0]);
     const auto items = old_items(old, wanted);
-    std::size_t place = lines[0];  // of the next new item
+    std::set<std::size_t> removed;
+    for (std::size_t i = 0; i < old.children.size(); ++i)
+      removed.insert(removed.end(), i);
+    for (const std::size_t item : items)
+      removed.erase(item);
+    std::size_t place = first_comment_line(lines[0]);  // of the next new item
     for (std::size_t i = 0; i < items.size(); ++i) {
-      if (items[i] == kNone) {
-        add_lines(place, lines_of_item(old, wanted.children[i], indent));
-      } else {
+      const Node& item = wanted.children[i];
+      if (items[i] != kNone) {
         const std::size_t next = lines[items[i] + 1];
-        change(old.children[items[i]], wanted.children[i], next);
-        place = last_line(lines[items[i]], next) + 1;
+        change(old.children[items[i]], item, next);
+        place = last_inner_line(lines[items[i]], next, indent) + 1;
+        continue;
+      }
+      const auto moved = std::ranges::find_if(
+          removed, [&](std::size_t at) { return same_value(old.children[at], item); });
+      if (moved == removed.end()) {
+        add_lines(place, lines_of_item(old, item, indent));
+      } else {
+        move_lines(first_comment_line(lines[*moved]), lines[*moved + 1], indent, place);
+        removed.erase(moved);
       }
     }
-    for (std::size_t i = 0; i < old.children.size(); ++i)
-      if (std::ranges::find(items, i) == items.end()) remove_lines(lines[i], lines[i + 1], indent);
+    for (const std::size_t i : removed)
+      remove_lines(lines[i], lines[i + 1], indent);
     if (items.empty()) put_after_key(old, "[]");
   }
 
@@ -311,6 +339,33 @@ class Rewriter {
     return line;
   }
 
+  // Like last_line(), but includes the comments that are indented more than the value.
+  std::size_t last_inner_line(std::size_t first, std::size_t end, std::size_t indent) const {
+    std::size_t last = last_line(first, end);
+    while (last + 1 < end && !source_.line(last + 1).empty() &&
+           source_.indentation(last + 1) > indent)
+      ++last;
+    return last;
+  }
+
+  // Returns where the comment directly above a line begins; that line if there is none.
+  std::size_t first_comment_line(std::size_t line) const {
+    while (line > 1 && source_.line(line - 1).starts_with('#') &&
+           source_.indentation(line - 1) == source_.indentation(line))
+      --line;
+    return line;
+  }
+
+  // Moves a value with its comments in front of the line `place`.
+  void move_lines(std::size_t first, std::size_t end, std::size_t indent, std::size_t place) {
+    const std::size_t from = source_.start(first);
+    const std::size_t to = source_.start(last_inner_line(first, end, indent) + 1);
+    std::string lines(source_.text().substr(from, to - from));
+    if (!lines.ends_with('\n')) lines += style_.line_break;
+    add_lines(place, std::move(lines));
+    remove_lines(first, end, indent);
+  }
+
   // Adds lines before this one. A missing line break at the end of the file stays missing.
   void add_lines(std::size_t line, std::string lines) {
     const std::size_t at = source_.start(line);
@@ -324,10 +379,7 @@ class Rewriter {
   // Removes a value and its comments, which are those that are indented more. If there was a blank
   // line both before and after the value, only one of them remains.
   void remove_lines(std::size_t first, std::size_t end, std::size_t indent) {
-    std::size_t last = last_line(first, end);
-    while (last + 1 < end && !source_.line(last + 1).empty() &&
-           source_.indentation(last + 1) > indent)
-      ++last;
+    std::size_t last = last_inner_line(first, end, indent);
     const bool after_blank = first == 1 || source_.line(first - 1).empty();
     const bool at_end = last + 1 >= source_.end_line();
     if (after_blank && !at_end && source_.line(last + 1).empty()) ++last;

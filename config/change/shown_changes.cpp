@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "config/change/candidate.hpp"
+#include "config/change/spelling.hpp"
 #include "config/change/yaml_text.hpp"
 #include "config/config.hpp"
 #include "config/schema/keys.hpp"
@@ -53,6 +54,38 @@ bool enters_cluster(const KeyChange& change, const Node& before) {
   return change.path.front() == "cluster" && find_value(before, {"cluster", "bind"}) == nullptr;
 }
 
+// Whether a default is only written out, or no longer written out.
+bool keeps_default(const KeyChange& change, const KeyInfo& key, const Node& document) {
+  if (change.before && change.after) return false;
+  const auto& value = change.before ? change.before : change.after;
+  return value && !key.has_keys() && is_default_value(key, *value, document);
+}
+
+Node item_names(const Node& list) {
+  Node names{.kind = Node::Kind::kList};
+  for (std::string& name : names_of_items(list))
+    names.children.push_back({.kind = Node::Kind::kScalar, .text = std::move(name)});
+  return names;
+}
+
+// Returns the changes of values. A new order of the rules is one change, which lists their names.
+std::vector<KeyChange> changes_of_meaning(const Node& before, Node after, const KeyInfo& root) {
+  keep_spelling(after, before, root);
+  auto changes = changes_between(before, after);
+  const auto order = std::ranges::find_if(changes, is_ordered_list, &KeyChange::path);
+  if (order == changes.end()) return changes;
+  KeyChange whole = *order;
+  if (!whole.before || !whole.after || !has_map_items(*whole.before) ||
+      !has_map_items(*whole.after))
+    return changes;
+  KeyChange names{whole.path, item_names(*whole.before), item_names(*whole.after)};
+  order_items_like(*whole.after, *whole.before);
+  if (!put_value(after, whole.path, whole.after)) return changes;
+  changes = changes_between(before, after);
+  changes.push_back(std::move(names));
+  return changes;
+}
+
 // The text of the revision before this one; empty for the very first.
 Result<std::string> text_before_revision(const History& history, std::uint32_t revision) {
   const auto all = history.list();
@@ -75,7 +108,7 @@ Result<std::string> text_before_revision(const History& history, std::uint32_t r
 std::vector<ShownChange> shown_changes(const Node& before, const Node& after, UnknownKeys unknown,
                                        const KeyInfo& root) {
   std::vector<ShownChange> shown;
-  for (const KeyChange& change : changes_between(before, after)) {
+  for (const KeyChange& change : changes_of_meaning(before, after, root)) {
     const KeyInfo* const info = info_at(root, change.path);
     ShownChange one{.key = text_of_path(change.path),
                     .before = value_for_people(change.before, info, unknown),
@@ -86,7 +119,8 @@ std::vector<ShownChange> shown_changes(const Node& before, const Node& after, Un
       if (!change.before) one.before = "-";
       if (!change.after) one.after = "-";
     }
-    if (info != nullptr && !enters_cluster(change, before)) one.restart = info->restart;
+    if (info != nullptr && !enters_cluster(change, before) && !keeps_default(change, *info, after))
+      one.restart = info->restart;
     shown.push_back(std::move(one));
   }
   return shown;

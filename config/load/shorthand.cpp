@@ -53,6 +53,7 @@ void expand_shorthand(const KeyInfo& key, Node& value, const Node& document) {
   if (!value.is_scalar() || allows(value.text)) return;
   if (allows("on") && equal_ignoring_case(value.text, "true")) value.text = "on";
   if (allows("off") && equal_ignoring_case(value.text, "false")) value.text = "off";
+  if (allows("warn") && equal_ignoring_case(value.text, "warning")) value.text = "warn";
   if (key.name == "tenant" || key.name == "allow") expand_tenant_name(value, document);
 }
 

@@ -5,6 +5,7 @@
 #include "config/schema/table.hpp"
 #include "config/schema/table_gateway.hpp"
 #include "sluice/base/edit_distance.hpp"
+#include "sluice/base/expression.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::config {
@@ -58,6 +59,57 @@ constexpr bool kIsNumber =
     std::is_same_v<T, std::uint16_t> || std::is_same_v<T, std::uint32_t> ||
     std::is_same_v<T, std::optional<std::uint32_t>> || std::is_same_v<T, Allowed>;
 
+// The long form of an entry of tenants[].allow.
+struct AllowEntry {
+  std::uint16_t tenant = 0;
+  std::vector<std::string> capabilities;
+};
+constexpr std::tuple kAllowEntryKeys{
+    Key{"tenant",
+        &AllowEntry::tenant,
+        {.help = "Tenant whose agents may be addressed.",
+         .min = 1,
+         .max = 65535,
+         .required = true}},
+    Key{"capabilities",
+        &AllowEntry::capabilities,
+        {.help = "Capabilities of that tenant that may be called. Calls by name need none.",
+         .syntax = &kCapabilityPattern,
+         .max_items = 256,
+         .fallback = "**"}},
+};
+
+std::string unambiguous_text(const Value& value) {
+  std::string text = std::to_string(value.text.size()) + ':' + value.text;
+  for (const Value& child : value.children)
+    text += '(' + unambiguous_text(child) + ')';
+  return text;
+}
+
+template <class T>
+std::optional<std::string> meaning_as(const Rule& rule, const Node& node) {
+  T value{};
+  Report report{std::string()};
+  read(Place{Path{}, report}, node, rule, value);
+  if (report.count() != 0) return std::nullopt;
+  if (!rule.word.empty() && equal_ignoring_case(node.text, rule.word))
+    return std::string(rule.word);
+  if (rule.syntax == &kCapabilityAddress) {
+    const auto expression = Expression::parse(node.text);
+    return expression ? std::string(expression->text()) : node.text;
+  }
+  return unambiguous_text(write(Rule{}, value));  // An empty rule does not hide secrets.
+}
+
+template <class T>
+void add_readers(KeyInfo& info, const Rule& rule) {
+  info.check = [&rule](const Path& path, const Node& value, Report& report) {
+    T ignored{};
+    read(Place{path, report}, value, rule, ignored);
+  };
+  info.meaning = [&rule](const Node& value) { return meaning_as<T>(rule, value); };
+}
+
 template <class Keys>
 std::vector<KeyInfo> infos_of(const Keys& keys, const Shared& shared);
 
@@ -82,10 +134,9 @@ KeyInfo info_of(const Key<S, T>& key, const Shared& shared) {
   info.also_restart = rule.also_restart;
   info.is_text = std::is_same_v<Single, std::string> && info.words.empty();
   if (!rule.word.empty()) info.words.emplace_back(rule.word);
-  info.check = [&rule](const Path& path, const Node& value, Report& report) {
-    T ignored{};
-    read(Place{path, report}, value, rule, ignored);
-  };
+  add_readers<T>(info, rule);
+  if constexpr (std::is_same_v<Single, Allowed>)
+    info.keys = infos_of(kAllowEntryKeys, {.live = true});
   return info;
 }
 

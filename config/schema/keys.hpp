@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -33,11 +34,16 @@ struct KeyInfo {
   Change change = Change::kBoot;
   std::string_view restart;       // the process to restart after a change; empty if it is live
   std::string_view also_restart;  // see Rule
-  std::vector<KeyInfo> keys;      // of a section or of each item of a list
+  std::vector<KeyInfo> keys;      // of a section, or of each item (see has_items())
   // Reports what is wrong with a value; only for kValue and kValues.
   std::function<void(const Path& path, const Node& value, Report& report)> check;
+  // Returns a text that is the same for all spellings of a value, or nullopt if the value is
+  // invalid; only for kValue and kValues. The text can contain a secret.
+  std::function<std::optional<std::string>(const Node& value)> meaning;
 
   bool has_keys() const noexcept { return kind == Kind::kSection || kind == Kind::kList; }
+  // Whether a key path can name single items, which is also true of the entries of `allow`.
+  bool has_items() const noexcept { return kind != Kind::kSection && !keys.empty(); }
   const KeyInfo* find(std::string_view key) const noexcept;  // null: it has no such key
 };
 
