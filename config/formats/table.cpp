@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <cctype>
 #include <charconv>
+#include "sluice/base/misleading_text.hpp"
+#include "sluice/base/selector.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::config {
@@ -12,6 +14,9 @@ constexpr std::size_t kNeedsMore = std::string_view::npos;
 constexpr std::string_view kNoClosingQuote = "a quoted value has no closing quote";
 // Each quote that is never closed makes the reader go through the rows behind it once more.
 constexpr std::uint64_t kMaxSearchedInVain = 64 * kMaxRowBytes;
+
+constexpr std::size_t kMaxIgnoredNames = 8;  // in a message
+constexpr std::string_view kTextMark = "'\t";
 
 constexpr ColumnNames kAgent{"name", "agent", "uuid", "id"};
 constexpr ColumnNames kTenant{"tenant"};
@@ -84,6 +89,26 @@ void split_capabilities(std::string_view cell, std::vector<std::string_view>& na
     names.push_back(without_blanks(cell.substr(at, end - at)));
     at = end + 1;
   }
+}
+
+std::string csv_cell(std::string_view text) {
+  const std::string_view start = without_blanks(text).substr(0, 1);
+  const bool is_formula = start.find_first_of("=+-@") != std::string_view::npos && !is_number(text);
+  if (!is_formula && text.find_first_of(",;\" ") == std::string_view::npos &&
+      !has_foreign_blank(text))
+    return std::string(text);
+  std::string cell = "\"";
+  if (is_formula) cell += kTextMark;
+  for (const char c : text)
+    cell.append(c == '"' ? 2 : 1, c);
+  return cell + '"';
+}
+
+std::string_view csv_text(std::string_view cell) noexcept {
+  // A spreadsheet may drop the apostrophe when it saves the file.
+  for (const std::string_view mark : {kTextMark, kTextMark.substr(1)})
+    if (cell.starts_with(mark)) return cell.substr(mark.size());
+  return cell;
 }
 
 TableReader::TableReader(TextFile& file, std::span<const ColumnNames> columns)
@@ -222,14 +247,34 @@ bool TableReader::match_header(std::size_t required) {
   const auto known = places.size() - static_cast<std::size_t>(std::ranges::count(places, kNowhere));
   // A title may have these words, too.
   if (separator_ == kBlanks && places[0] != 0 && cells_.size() > known) return false;
-  for (std::size_t i = 0; i < cells_.size() && known < places.size() && doubt.empty(); ++i) {
-    if (cells_[i].text.empty() || std::ranges::find(places, i) != places.end()) continue;
-    doubt = "the header has no column " + std::string(columns_.back()[0]) + ", and the column '" +
-            without_controls(cells_[i].text.substr(0, 48)) + "' is ignored";
+  for (std::size_t i = 0; i < cells_.size(); ++i) {
+    if (std::ranges::find(places, i) != places.end()) continue;
+    const std::string name = "'" + without_controls(cells_[i].text.substr(0, 48)) + "'";
+    if (cells_[i].text.empty()) {
+      unnamed_.push_back(i);
+    } else if (known < places.size() && doubt.empty()) {
+      doubt = "the header has no column " + std::string(columns_.back()[0]) + ", and the column " +
+              name + " is ignored";
+    } else {
+      ignored_.push_back(name);
+    }
   }
   places_ = std::move(places);
   warning_ = std::move(doubt);
   return true;
+}
+
+std::string TableReader::ignored_columns() const {
+  if (ignored_.empty()) return {};
+  std::string text = ignored_.size() == 1 ? "the column " : "the columns ";
+  for (std::size_t i = 0; i < std::min(ignored_.size(), kMaxIgnoredNames); ++i)
+    text.append(i == 0 ? "" : ", ").append(ignored_[i]);
+  if (ignored_.size() > kMaxIgnoredNames) text += " and others";
+  text += ignored_.size() == 1 ? " is ignored" : " are ignored";
+  const auto is_port = [](const std::string& name) { return lower_case(name).ends_with("port'"); };
+  if (std::ranges::count(columns_, kEndpoint) != 0 && std::ranges::any_of(ignored_, is_port))
+    text += "; write a port as part of the endpoint, as in 10.0.0.5:7601";
+  return text;
 }
 
 bool TableReader::take_header(std::string_view line, std::uint64_t number,
@@ -292,6 +337,19 @@ bool TableReader::is_skipped(std::string_view row) const {
   return !header_.empty() && std::ranges::equal(cells_, header_, equal_ignoring_case, &Cell::text);
 }
 
+void TableReader::find_ignored_cells() {
+  // Only the cells of this row are visited, because a header can be much wider than its rows.
+  for (auto at = unnamed_.begin(); at != unnamed_.end() && *at < cells_.size();) {
+    if (cells_[*at].text.empty()) {
+      ++at;
+      continue;
+    }
+    ignored_.push_back("number " + std::to_string(*at + 1) + " (without a name)");
+    at = unnamed_.erase(at);
+    if (ignored_.size() > kMaxIgnoredNames) return unnamed_.clear();
+  }
+}
+
 Result<bool> TableReader::next() {
   const auto stop = [&](const std::string& why) {
     return fail(ErrorCode::kInvalidArgument,
@@ -317,7 +375,9 @@ Result<bool> TableReader::next() {
       lines_read_ += static_cast<std::uint64_t>(std::ranges::count(row, '\n'));
     end_column_ = column_at(bytes);
     file_.skip(std::min(bytes + 1, text.size()));
-    if (!is_skipped(row)) return true;
+    if (is_skipped(row)) continue;
+    find_ignored_cells();
+    return true;
   }
 }
 

@@ -39,6 +39,13 @@ inline constexpr std::string_view kNoTenant =
 // Splits a cell with capabilities at its commas. "-" is what exports write for none.
 void split_capabilities(std::string_view cell, std::vector<std::string_view>& names);
 
+// Returns a cell for CSV; the text must not contain control characters. Text that a spreadsheet
+// would run as a formula gets an apostrophe and a tab in front. No value can contain a tab, so
+// csv_text() never mistakes a value's own apostrophe for this protection.
+std::string csv_cell(std::string_view text);
+// Returns the text of a cell that has been read, without that protection.
+std::string_view csv_text(std::string_view cell) noexcept;
+
 class TableReader {
  public:
   struct Cell {
@@ -58,6 +65,9 @@ class TableReader {
   bool is_plain() const noexcept { return header_.empty() && separator_ == kBlanks; }
   // What is doubtful about the header; empty: nothing.
   const std::string& warning() const noexcept { return warning_; }
+  // Names the columns that are not read, apart from one in warning(); empty if there are none. A
+  // column without a name counts once a row has text in it, so call this after the last row.
+  std::string ignored_columns() const;
 
   // Goes to the next row; false at the end of the file. An error ends the reading.
   Result<bool> next();
@@ -82,6 +92,7 @@ class TableReader {
   bool take_header(std::string_view line, std::uint64_t number, std::string_view separators,
                    std::size_t required);
   bool match_header(std::size_t required);
+  void find_ignored_cells();
   void skip_through(std::string_view line, std::uint64_t number);
   bool is_skipped(std::string_view row) const;
 
@@ -91,6 +102,8 @@ class TableReader {
   std::vector<std::string> header_;
   char separator_ = kBlanks;
   std::string warning_;
+  std::vector<std::size_t> unnamed_;  // positions of columns that have been empty so far
+  std::vector<std::string> ignored_;  // as they are named in a message
   std::uint64_t line_ = 0;
   std::uint64_t lines_read_ = 0;
   std::uint64_t searched_in_vain_ = 0;  // bytes, for closing quotes

@@ -199,6 +199,8 @@ std::optional<std::string> visit_agents(
     plain->append(rows.line() - line, '\n').append(rows.plain_line());
     line = rows.line();
   }
+  if (std::string ignored = rows.table().ignored_columns(); !ignored.empty())
+    report.warn({}, filename, std::move(ignored));
   return plain;
 }
 

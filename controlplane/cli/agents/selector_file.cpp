@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "sluice/base/json_fields.hpp"
+#include "sluice/base/misleading_text.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/subscription.hpp"
 #include "sluice/base/text.hpp"
@@ -67,8 +68,15 @@ Status SelectorFile::add(Row row, std::string_view field, std::string_view value
   }
   if (row.selector.contains('\xc2') && without_controls(row.selector) != row.selector)
     row.doubt = kOddControl;
+  if (row.doubt == kNoDoubt && has_foreign_blank(row.selector)) row.doubt = kOddBlank;
   rows.push_back(std::move(row));
   return {};
+}
+
+std::string SelectorFile::ignored_columns() const {
+  if (ignored_field_.empty()) return table_.ignored_columns();
+  return fmt::format("the field '{}' is ignored; only agent, field and value are read",
+                     without_controls(ignored_field_));
 }
 
 Status SelectorFile::find_shape() {
@@ -107,12 +115,12 @@ Result<bool> SelectorFile::read_cells(std::vector<Row>& rows) {
   const bool has_more = !table_.surplus().text.empty();
   if (has_more && !table_.ends_with_other_column())
     return bad_line("has more columns than the header; put a value with a separator in quotes");
-  const std::string_view value = table_.cell(2).text;
+  const std::string_view value = config::csv_text(table_.cell(2).text);
   Row row{.line = line_,
-          .agent = std::string(table_.cell(0).text),
+          .agent = std::string(config::csv_text(table_.cell(0).text)),
           .doubt = has_more ? kMoreCells : doubt_about_cell(value)};
   if (row.agent.empty()) return bad_line("has no agent");
-  if (auto ok = add(std::move(row), table_.cell(1).text, value, rows); !ok)
+  if (auto ok = add(std::move(row), config::csv_text(table_.cell(1).text), value, rows); !ok)
     return std::unexpected(ok.error());
   return true;
 }
@@ -186,7 +194,7 @@ Result<bool> SelectorFile::read_json(std::vector<Row>& rows) {
   return true;
 }
 
-Status SelectorFile::read_object(std::string_view text, std::vector<Row>& rows) const {
+Status SelectorFile::read_object(std::string_view text, std::vector<Row>& rows) {
   std::string agent;
   std::string field;
   std::vector<std::string> values;
@@ -197,6 +205,8 @@ Status SelectorFile::read_object(std::string_view text, std::vector<Row>& rows) 
       field = std::move(value);
     } else if (name == "value") {
       values.push_back(std::move(value));
+    } else if (ignored_field_.empty()) {
+      ignored_field_ = name.substr(0, 48);
     }
   };
   JsonFields fields(text, take);

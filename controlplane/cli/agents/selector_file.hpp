@@ -22,6 +22,7 @@ class SelectorFile {
     kOddTruth,    // TRUE, as spreadsheets write it
     kOddControl,  // has a character from U+0080 to U+009F, as after a wrong conversion
     kMoreCells,   // than the header has; they may belong to a note in the last column
+    kOddBlank,    // has a space other than U+0020, as in text from a web page
     kDoubts
   };
   struct Row {
@@ -39,6 +40,8 @@ class SelectorFile {
   Result<bool> read(std::vector<Row>& rows);
   std::uint64_t bytes_read() const noexcept { return file_->bytes_read(); }
   const std::string& warning() const noexcept { return table_.warning(); }
+  // Names the columns or JSON fields that were not read; empty if there are none.
+  std::string ignored_columns() const;
 
  private:
   enum class Shape : std::uint8_t { kUnknown, kTable, kLines, kList };
@@ -51,12 +54,13 @@ class SelectorFile {
   Result<std::size_t> length_of_item();
   Result<bool> read_cells(std::vector<Row>& rows);
   Result<bool> read_json(std::vector<Row>& rows);
-  Status read_object(std::string_view text, std::vector<Row>& rows) const;
+  Status read_object(std::string_view text, std::vector<Row>& rows);
   Status add(Row row, std::string_view field, std::string_view value, std::vector<Row>& rows) const;
   std::unexpected<Error> bad_line(std::string_view why) const;
 
   std::unique_ptr<TextFile> file_;  // the table refers to it
   config::TableReader table_;
+  std::string ignored_field_;  // the first one in JSON
   Shape shape_ = Shape::kUnknown;
   std::uint64_t line_ = 0;       // of the present row
   std::uint64_t next_line_ = 1;  // in JSON: on which the unread text begins
