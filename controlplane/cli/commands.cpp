@@ -170,8 +170,9 @@ constexpr Option kCapabilityAddOptions[] = {
      "any"},
     {"drain", "SECONDS", Form::kValue, Kind::kDuration,
      "how long an agent that is being drained continues to get messages with its routing keys",
-     "30"}};
-constexpr Option kCapabilityDeleteOptions[] = {kForTenant};
+     "30"},
+    kIdempotent};
+constexpr Option kCapabilityDeleteOptions[] = {kForTenant, kIdempotent};
 constexpr Option kToRouters{"port", "PORT", Form::kValue, Kind::kPort,
                             "port that leads to the other routers; needed only if no port has "
                             "'routers: true' and the command cannot determine the right one"};
@@ -192,7 +193,8 @@ constexpr Option kJoinOptions[] = {kJoinTokenFile, kToRouters, kReplaceTenants};
 constexpr Option kKeysOptions[] = {
     {"others-done", "", Form::kFlag, Kind::kText,
      "continue although this command cannot change the keys of some cluster nodes (serf agents, "
-     "offline routers); change those keys by other means first"}};
+     "offline routers); change those keys by other means first"},
+    kIdempotent};
 constexpr Option kEventsOptions[] = {
     {"all", "", Form::kFlag, Kind::kText, "start with the earlier events that are still stored"},
     {"count", "N", Form::kValue, Kind::kCount, "stop after this many events"},
@@ -242,13 +244,14 @@ constexpr Option kDeadReplayOptions[] = {
      "send the messages to this agent instead, given as name or id"},
     {"to", "AGENT", Form::kValue, Kind::kAgent,
      "older name of --redirect; unlike in 'dead list', it does not filter messages"}};
-constexpr Option kDeadDeleteOptions[] = {kAllLetters, kOfTenant, kOfReason};
+constexpr Option kDeadDeleteOptions[] = {kAllLetters, kOfTenant, kOfReason, kIdempotent};
 
 constexpr Option kRuleTestOptions[] = {
     {"pcap", "CAPTURE", Form::kRequired, Kind::kFile,
      "capture file that tcpdump or Wireshark recorded on an agent's host"}};
 constexpr Option kClearOptions[] = {
-    {"all", "", Form::kFlag, Kind::kText, "all selectors that were added with a command"}};
+    {"all", "", Form::kFlag, Kind::kText, "all selectors that were added with a command"},
+    kIdempotent};
 constexpr Option kSelectorsOptions[] = {
     {"tenant", "N", Form::kValue, Kind::kTenant, "only agents of this tenant"},
     {"limit", "N", Form::kValue, Kind::kCount, "show at most this many selectors"},
@@ -306,7 +309,7 @@ constexpr Command kCommands[] = {
      kNoParameters, kNoOptions, dataplane_replace},
     {"agent", "add", "add a static agent; it is kept until it is deleted", kNewAgent, kAddOptions,
      agent_add},
-    {"agent", "delete", "delete an agent", kAgent, kNoOptions, agent_delete},
+    {"agent", "delete", "delete an agent", kAgent, kOnlyIdempotent, agent_delete},
     {"agent", "list", "list the agents of this router, ordered by id", kNoParameters, kListOptions,
      agent_list},
     {"agent", "show", "show everything known about one agent", kAgent, kNoOptions, agent_show},
@@ -379,8 +382,8 @@ constexpr Command kCommands[] = {
     {"neighbor", "list", "list the kernel's neighbour entries for the ports", kNoParameters,
      kPortOptions, neighbor_list},
     {"peer", "add", "add another router as a peer, which remains until it is deleted", kNewPeer,
-     kNoOptions, peer_add},
-    {"peer", "delete", "delete another router and its agents", kPeer, kNoOptions, peer_delete},
+     kOnlyIdempotent, peer_add},
+    {"peer", "delete", "delete another router and its agents", kPeer, kOnlyIdempotent, peer_delete},
     {"peer", "list",
      "list the routers that were configured or added as peers; 'sluice node list' lists the "
      "cluster",
@@ -456,7 +459,8 @@ constexpr Command kCommands[] = {
     {"rule", "list", "list the content rules in use, and how many messages they matched",
      kNoParameters, kNoOptions, rule_list},
     {"rule", "check",
-     "compile the content rules of a configuration file, and show what they cost per message",
+     "compile the content rules of a configuration file, show what they cost per message, and warn "
+     "of rules that an earlier one hides",
      kFile, kNoOptions, rule_check},
     {"rule", "test",
      "try the content rules of a configuration file on recorded traffic; the router is not "
@@ -465,13 +469,13 @@ constexpr Command kCommands[] = {
     {"selector", "add",
      "subscribe an agent to records with these field values (selectors); the selectors are deleted "
      "together with the agent",
-     kNewSelectors, kNoOptions, selector_add},
+     kNewSelectors, kOnlyIdempotent, selector_add},
     {"selector", "delete", "delete selectors that were added with a command", kOldSelectors,
      kClearOptions, selector_delete},
     {"selector", "list", "list the selectors of this router's agents", kAgentOrAll,
      kSelectorsOptions, selector_list},
     {"selector", "import", "add the selectors in a file; importing the same file again is harmless",
-     kSelectorFile, kNoOptions, selector_import},
+     kSelectorFile, kOnlyIdempotent, selector_import},
     {"selector", "affected", "list the agents whose selectors match a record", kNoParameters,
      kAffectedOptions, selector_affected},
     {"selector", "publish", "send a message to each agent whose selectors match a record",
@@ -501,11 +505,16 @@ constexpr Command kCommands[] = {
      kNoOptions, config_reload},
     {"config", "set",
      "set the value of a key in the candidate configuration; 'config commit' applies it", kSetKey,
-     kNoOptions, config_set},
-    {"config", "add", "add a port, tenant, agent or other item to the candidate configuration",
-     kAddItem, kNoOptions, config_add},
+     kOnlyIdempotent, config_set},
+    {"config", "add",
+     "add a port, tenant, route, rule or other item to the candidate configuration", kAddItem,
+     kRulePositionOptions, config_add},
     {"config", "delete", "delete a key or an item from the candidate configuration", kDeleteKey,
-     kNoOptions, config_delete},
+     kOnlyIdempotent, config_delete},
+    {"config", "move",
+     "change the position of a content rule in the candidate configuration; only the first "
+     "matching rule applies",
+     kMovedRule, kRulePositionOptions, config_move},
     {"config", "edit", "open the candidate configuration in your editor ($EDITOR)", kNoParameters,
      kNoOptions, config_edit},
     {"config", "diff", "show the uncommitted changes, and which of them need a restart",
@@ -539,7 +548,7 @@ constexpr Command kCommands[] = {
     {"job", "retry", "run failed or cancelled jobs again", kJobIdsOrFilter, kJobRetryOptions,
      job_retry},
     {"job", "delete", "delete jobs and their results; open jobs are cancelled first",
-     kJobIdsOrFilter, kJobChangeOptions, job_delete},
+     kJobIdsOrFilter, kJobDeleteOptions, job_delete},
     {"job", "payload", "print the payload of a job", kJobId, kJobPayloadOptions, job_payload},
     {"job", "pause", "start no more jobs for a destination; running attempts continue",
      kJobDestination, kJobPauseOptions, job_pause},

@@ -10,12 +10,14 @@ namespace sluice::cli {
 inline constexpr Option kIdempotent{
     "idempotent", "", Form::kFlag, Kind::kText,
     "for scripts: succeed with \"nothing changed\" if the state already matches"};
+inline constexpr Option kOnlyIdempotent[] = {kIdempotent};
 
 inline constexpr Parameter kSetKey[] = {
     {"KEY", Kind::kConfigKey,
      "a key such as ports.agents.mtu or tenants.research.rate; or one or more KEY=VALUE"},
     {"VALUE", Kind::kConfigValue,
-     "the new value; several words form a list; units such as 10k, 2M, 500ms and 2G are allowed",
+     "the new value; several words form a list; units such as 10k, 2M, 500ms and 2G are allowed; a "
+     "map in YAML replaces a whole item",
      true, true}};
 inline constexpr Parameter kAddItem[] = {
     {"KEY", Kind::kConfigKey,
@@ -26,6 +28,16 @@ inline constexpr Parameter kDeleteKey[] = {
     {"KEY", Kind::kConfigKey,
      "a key to reset to its default, or an item to delete, such as ports.lab"},
     {"VALUE", Kind::kConfigValue, "for a key with several values: delete only these", true, true}};
+inline constexpr Parameter kMovedRule[] = {
+    {"KEY", Kind::kConfigKey, "a content rule, such as rules.batch"}};
+inline constexpr Option kRulePositionOptions[] = {
+    {"before", "RULE", Form::kValue, Kind::kText,
+     "put the rule before this one, unless it is earlier already"},
+    {"after", "RULE", Form::kValue, Kind::kText,
+     "put the rule after this one, unless it is later already"},
+    {"first", "", Form::kFlag, Kind::kText, "put the rule before all others"},
+    {"last", "", Form::kFlag, Kind::kText, "put the rule after all others"},
+    kIdempotent};
 inline constexpr Parameter kKeyOrAll[] = {
     {"KEY", Kind::kConfigKey,
      "a key or a part of the configuration; default: the whole configuration", true}};
@@ -114,6 +126,7 @@ inline constexpr Option kAddOptions[] = {
      "text or CSV with agents to add, one per line: name or id, tenant, endpoint, capabilities; -: "
      "standard input"},
     {"capability", "NAME", Form::kRepeated, Kind::kCapability,
-     "capability that the agent offers; may be given several times"}};
+     "capability that the agent offers; may be given several times"},
+    kIdempotent};
 
 }  // namespace sluice::cli

@@ -2,6 +2,7 @@
 // alone includes it. Plain constants; any thread.
 #pragma once
 
+#include "controlplane/cli/config_options.hpp"
 #include "controlplane/cli/shell/command.hpp"
 
 namespace sluice::cli {
@@ -79,6 +80,8 @@ inline constexpr Option kJobListOptions[] = {
     kJobTimeout};
 inline constexpr Option kJobChangeOptions[] = {kJobsInState, kJobsTo,  kJobsRevoked, kJobFile,
                                                kJobTenant,   kJobWait, kJobTimeout};
+inline constexpr Option kJobDeleteOptions[] = {kJobsInState, kJobsTo,  kJobsRevoked, kJobFile,
+                                               kJobTenant,   kJobWait, kJobTimeout,  kIdempotent};
 inline constexpr Option kJobRetryOptions[] = {
     kJobsInState,
     kJobsTo,

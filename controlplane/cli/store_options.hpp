@@ -2,6 +2,7 @@
 // Plain constants; any thread.
 #pragma once
 
+#include "controlplane/cli/config_options.hpp"
 #include "controlplane/cli/shell/command.hpp"
 
 namespace sluice::cli {
@@ -28,7 +29,8 @@ inline constexpr Option kDeleteOptions[] = {
     {"tenant", "N", Form::kRequired, Kind::kTenant, "tenant whose agents and data will be deleted"},
     {"yes", "", Form::kFlag, Kind::kText,
      "confirm the permanent deletion; without this option, the command deletes nothing, prints "
-     "what it would delete, and fails"}};
+     "what it would delete, and fails"},
+    kIdempotent};
 inline constexpr Option kEstimateOptions[] = {
     {"agents", "N", Form::kRequired, Kind::kCount, "number of agents"},
     {"capabilities", "N", Form::kValue, Kind::kNumber, "number of different capabilities", "0"},

@@ -7,6 +7,7 @@
 #include "config/os/whole_file.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/base/name_search.hpp"
 #include "sluice/base/traits.hpp"
@@ -104,6 +105,22 @@ std::string render_token(const api::TokenReply& r, const Paint&) {
   return bytes_as_text(r.token()) + "\n";
 }
 
+// The request for many agents accepts one that exists with the same data, unlike that for one.
+Outcome confirm_agent(Context& c, const api::AddAgentRequest& wanted, const Error& exists) {
+  api::AddAgentsRequest request;
+  *request.add_agents() = wanted;
+  const auto repeated = c.client.call(request);
+  if (!repeated) return std::unexpected(repeated.error());
+  if (!repeated->refused().empty()) return already_exists(c, exists);
+  api::ShowAgentRequest question;
+  question.set_agent(wanted.agent());
+  const auto agent = c.client.call(question);
+  if (!agent) return std::unexpected(agent.error());
+  api::AddAgentReply reply;
+  *reply.mutable_agent() = *agent;
+  return show_change(c, Result<api::AddAgentReply>(reply), render_added, repeated->added() != 0);
+}
+
 api::AgentOrigin origin_of(std::string_view word) {
   if (word == "static") return api::ORIGIN_STATIC;
   if (word == "registered" || word == "standby") return api::ORIGIN_REGISTERED;
@@ -132,13 +149,16 @@ Outcome agent_add(Context& c) {
   request.set_tenant(static_cast<std::uint32_t>(c.args.number("tenant")));
   for (const auto& capability : c.args.all("capability"))
     request.add_capabilities(capability);
-  return show(c, c.client.call(request), render_added);
+  const auto reply = c.client.call(request);
+  if (!is_refused_as(reply, ErrorCode::kAlreadyExists)) return show_change(c, reply, render_added);
+  return is_idempotent(c) ? confirm_agent(c, request, reply.error())
+                          : already_exists(c, reply.error());
 }
 
 Outcome agent_delete(Context& c) {
   api::DeleteAgentRequest request;
   request.set_agent(c.args.text("AGENT"));
-  return show(c, c.client.call(request), render_deleted);
+  return show_deletion(c, c.client.call(request), render_deleted);
 }
 
 Outcome agent_list(Context& c) {

@@ -9,6 +9,7 @@
 #include "config/schema/report.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "controlplane/cli/shell/tenant_names.hpp"
 
 namespace sluice::cli {
@@ -27,6 +28,13 @@ class AgentImport {
     config::TableReader table(file, config::agent_columns(true));
     if (auto ok = table.find_agents(); !ok) return ok;
     if (!table.warning().empty()) c_.environment.err("warning: " + table.warning() + "\n");
+    auto done = add_rows(table, file);
+    if (const std::string ignored = table.ignored_columns(); !ignored.empty())
+      c_.environment.err("warning: " + ignored + "\n");
+    return done;
+  }
+
+  Status add_rows(config::TableReader& table, const TextFile& file) {
     for (bool has_agent = false;;) {
       const auto more = table.next();
       if (!more && !has_agent) return std::unexpected(more.error());
@@ -61,7 +69,9 @@ class AgentImport {
       json.end_array();
       if (refused_ > refusals_.size()) json.member("more_refused", refused_ - refusals_.size());
       if (!stop_.empty()) json.member("stopped", stop_);
-      c_.print(json.end_object().take());
+      c_.print(end_with_changed(c_, json, added_ != 0));
+    } else if (is_idempotent(c_) && added_ == 0) {
+      c_.print(kNothingChanged);
     } else {
       c_.print(fmt::format("added {}\n", counted(added_, "agent")));
     }

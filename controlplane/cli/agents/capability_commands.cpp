@@ -7,6 +7,7 @@
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -143,6 +144,18 @@ std::string render_deleted(const api::DeleteCapabilityReply& r, const Paint&) {
   return fmt::format("deleted {}\n", name_of(r.address()));
 }
 
+// Whether `capability add` has already made these settings.
+bool has_settings(Context& c, const api::AddCapabilityRequest& wanted) {
+  api::ShowCapabilityRequest request;
+  request.set_address(wanted.address());
+  const auto reply = c.client.call(request);
+  return reply && std::ranges::any_of(reply->address().uses(), [&](const api::CapabilityUse& use) {
+           return use.origin() == api::BY_COMMAND && use.tenant() == wanted.tenant() &&
+                  use.policy() == wanted.policy() && use.prefer() == wanted.prefer() &&
+                  use.drain_s() == wanted.drain_s();
+         });
+}
+
 std::string render_drained(const api::DrainAgentReply& r, const Paint&) {
   const std::string name = name_or_id(r.name(), r.id());
   if (!r.changed()) {
@@ -231,14 +244,19 @@ Outcome capability_add(Context& c) {
                                          : api::PREFER_ANY);
   request.set_drain_s(static_cast<std::uint32_t>(
       std::chrono::ceil<std::chrono::seconds>(c.args.duration("drain")).count()));
-  return show(c, c.client.call(request), render_added);
+  const bool changes = !is_idempotent(c) || !has_settings(c, request);
+  return show_change(c, c.client.call(request), render_added, changes);
 }
 
 Outcome capability_delete(Context& c) {
   api::DeleteCapabilityRequest request;
   request.set_address(c.args.text("ADDRESS"));
   request.set_tenant(static_cast<std::uint32_t>(c.args.number("tenant")));
-  return show(c, c.client.call(request), render_deleted);
+  const auto reply = c.client.call(request);
+  // This command leaves an entry of the configuration in effect.
+  if (!reply && is_idempotent(c) && reply.error().message().contains("is in the configuration"))
+    c.environment.err(fmt::format("note: {}\n", printable(reply.error().message())));
+  return show_deletion(c, reply, render_deleted);
 }
 
 Outcome agent_drain(Context& c) {

@@ -7,6 +7,7 @@
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "controlplane/cli/shell/store_stream.hpp"
 #include "controlplane/cli/shell/values.hpp"
 
@@ -122,6 +123,21 @@ std::string render_deleted_letters(const api::DeleteDeadLettersReply& r, const P
   return fmt::format("deleted {}\n", counted(r.deleted(), "message"));
 }
 
+// The router deletes nothing if one of several numbers is unknown.
+Result<api::DeleteDeadLettersReply> delete_remaining_letters(Context& c,
+                                                             const api::ChosenDeadLetters& which) {
+  api::DeleteDeadLettersReply total;
+  for (const std::uint64_t number : which.numbers()) {
+    api::DeleteDeadLettersRequest request;
+    request.mutable_chosen()->add_numbers(number);
+    auto reply = c.client.call(request);
+    if (is_refused_as(reply, ErrorCode::kNotFound)) continue;
+    if (!reply) return reply;
+    total.set_deleted(total.deleted() + reply->deleted());
+  }
+  return total;
+}
+
 }  // namespace
 
 Outcome dead_list(Context& c) {
@@ -209,7 +225,10 @@ Outcome dead_delete(Context& c) {
   if (!which) return std::unexpected(which.error());
   api::DeleteDeadLettersRequest request;
   *request.mutable_chosen() = *which;
-  return show(c, c.client.call(request), render_deleted_letters);
+  auto reply = c.client.call(request);
+  if (is_idempotent(c) && which->numbers_size() > 1 && is_refused_as(reply, ErrorCode::kNotFound))
+    reply = delete_remaining_letters(c, *which);
+  return show_deletion(c, reply, render_deleted_letters, reply && reply->deleted() != 0);
 }
 
 }  // namespace sluice::cli

@@ -1,10 +1,14 @@
 // selector add, delete, list
 #include <fmt/format.h>
 
+#include "config/formats/table.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "controlplane/cli/shell/store_stream.hpp"
+#include "sluice/base/misleading_text.hpp"
 #include "sluice/base/subscription.hpp"
+#include "sluice/base/utf8.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -54,9 +58,14 @@ Outcome selector_add(Context& c) {
   api::ChangeSelectorsRequest request;
   if (auto ok = take_typed(c, *request.mutable_add()); !ok) return std::unexpected(ok.error());
   const auto reply = c.client.call(request);
-  const auto shown = show(c, reply, render_changed);
+  const auto shown = show_change(c, reply, render_changed, reply && reply->added() != 0);
+  for (const auto& added : request.add()) {
+    if (!has_foreign_blank(added.selector())) continue;
+    c.environment.err(
+        fmt::format("warning: {} {}\n", printable(added.selector()), kHasForeignBlank));
+  }
   if (!reply || c.json) return shown;
-  if (reply->unchanged() != 0)
+  if (reply->unchanged() != 0 && !is_idempotent(c))
     c.print(fmt::format("{} already there\n",
                         counted(reply->unchanged(), "selector was", "selectors were")));
   c.print(odd_number_hint(c));
@@ -70,8 +79,9 @@ Outcome selector_delete(Context& c) {
   if (c.args.has("all")) request.set_clear(c.args.text("AGENT"));
   if (auto ok = take_typed(c, *request.mutable_remove()); !ok) return std::unexpected(ok.error());
   const auto reply = c.client.call(request);
-  const auto shown = show(c, reply, render_changed);
-  if (!reply || (reply->removed() != 0 && reply->unchanged() == 0)) return shown;
+  const auto shown = show_deletion(c, reply, render_changed, reply && reply->removed() != 0);
+  if (!reply || is_idempotent(c) || (reply->removed() != 0 && reply->unchanged() == 0))
+    return shown;
   if (!c.json) {
     c.print(fmt::format(
         "{} not found among those that were added with commands; `sluice selector list {}` shows "
@@ -80,28 +90,21 @@ Outcome selector_delete(Context& c) {
                           : counted(reply->unchanged(), "selector was", "selectors were"),
         c.args.text("AGENT")));
   }
-  return c.args.has("all") ? kDone : kFailed;
+  if (c.args.has("all")) return kDone;
+  c.environment.err("with --idempotent, this is not an error\n");
+  return kFailed;
 }
 
 // ---- list --------------------------------------------------------------------------------------
 
 namespace {
 
-std::string csv_cell(std::string_view text) {
-  if (text.find_first_of(",\" ") == std::string_view::npos) return std::string(text);
-  std::string cell = "\"";
-  for (const char c : text) {
-    if (c == '"') cell += '"';
-    cell += c;
-  }
-  return cell + "\"";
-}
-
 std::string csv_line(const api::ListedSelector& s) {
   const std::string_view text = s.selector();
   const std::size_t equals = text.find('=');
-  return fmt::format("{},{},{}", name_or_id(s.agent(), s.agent_id()),
-                     csv_cell(text.substr(0, equals)), csv_cell(text.substr(equals + 1)));
+  const auto cell = [](std::string_view part) { return config::csv_cell(without_controls(part)); };
+  return fmt::format("{},{},{}\n", cell(name_or_id(s.agent(), s.agent_id())),
+                     cell(text.substr(0, equals)), cell(text.substr(equals + 1)));
 }
 
 std::string source_text(const api::ListedSelector& s) {
@@ -128,10 +131,8 @@ Outcome selector_list(Context& c) {
   const auto done = c.client.call(request, [&](const api::SelectorPage& page) {
     for (const auto& s : page.selectors()) {
       if (csv) {
-        const std::string line = csv_line(s);
-        const std::string safe = printable(line);
-        changed += safe == line ? 0 : 1;
-        c.print(safe + "\n");
+        changed += without_controls(s.selector()) == s.selector() ? 0 : 1;
+        c.print(csv_line(s));
       } else if (c.json) {
         json.value(s);
       } else {

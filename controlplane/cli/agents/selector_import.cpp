@@ -8,6 +8,7 @@
 #include "controlplane/cli/agents/selector_file.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "controlplane/cli/shell/progress.hpp"
 
 namespace sluice::cli {
@@ -58,11 +59,15 @@ class Import {
       json.member("odd_truth_values", doubts_[SelectorFile::kOddTruth].rows);
       json.member("with_more_cells", doubts_[SelectorFile::kMoreCells].rows);
       json.member("with_control_characters", doubts_[SelectorFile::kOddControl].rows);
-      c_.print(json.end_object().take());
+      if (const auto rows = doubts_[SelectorFile::kOddBlank].rows; rows != 0)
+        json.member("with_unusual_spaces", rows);
+      c_.print(end_with_changed(c_, json, added_ != 0));
       return refused_ == 0 ? kDone : kFailed;
     }
-    c_.print(fmt::format("{} added, {} already there\n", counted(added_, "selector"),
-                         with_commas(unchanged_)));
+    c_.print(is_idempotent(c_) && added_ == 0
+                 ? std::string(kNothingChanged)
+                 : fmt::format("{} added, {} already there\n", counted(added_, "selector"),
+                               with_commas(unchanged_)));
     note(SelectorFile::kOddNumber, "value is a number in an unusual form",
          "values are numbers in an unusual form",
          "such a value matches only the same text in a record, not a number");
@@ -73,6 +78,9 @@ class Import {
          "rows have more cells than the header", "a value with a separator needs quotes");
     note(SelectorFile::kOddControl, "selector has a control character",
          "selectors have control characters", "the file may have been converted wrongly");
+    note(SelectorFile::kOddBlank, "selector has a non-breaking or other unusual space",
+         "selectors have a non-breaking or other unusual space",
+         "it does not match an ordinary space in a record");
     for (const std::string& text : problems_)
       c_.print(c_.paint.bad(printable(text)) + "\n");
     if (refused_ > problems_.size())
@@ -150,7 +158,8 @@ Outcome selector_import(Context& c) {
       std::max<std::chrono::nanoseconds>(c.args.duration("timeout"), std::chrono::seconds(60)));
   Import import(c);
   if (auto ok = import.run(*file); !ok) return std::unexpected(ok.error());
-  if (!file->warning().empty()) c.environment.err("warning: " + file->warning() + "\n");
+  for (const std::string& warning : {file->warning(), file->ignored_columns()})
+    if (!warning.empty()) c.environment.err("warning: " + warning + "\n");
   return import.report();
 }
 

@@ -8,6 +8,7 @@
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "sluice/base/text_file.hpp"
 
 namespace sluice::cli {
@@ -61,6 +62,16 @@ std::string render_check(const api::CheckClusterReply& r, const Paint& paint) {
   return text;
 }
 
+// Whether all routers had taken this step with the key before.
+bool was_done(const api::ListKeysReply& before, api::KeyStep step, const std::string& fingerprint) {
+  const auto& keys = before.keys();
+  const auto key = std::ranges::find_if(
+      keys, [&](const auto& one) { return one.fingerprint().starts_with(fingerprint); });
+  if (key == keys.end()) return step == api::KEY_REMOVE;
+  return step != api::KEY_REMOVE &&
+         (step == api::KEY_ADD ? key->routers() : key->primary()) == before.routers();
+}
+
 Outcome step_key(Context& c, api::KeyStep step, std::string_view done) {
   api::StepKeyRequest request;
   request.set_step(step);
@@ -74,11 +85,19 @@ Outcome step_key(Context& c, api::KeyStep step, std::string_view done) {
   if (step != api::KEY_ADD && !c.args.has("KEY")) {
     return wrong_usage("KEY is missing; run 'sluice cluster keys list' to see the keys");
   }
+  const auto before = is_idempotent(c) ? c.client.call(api::ListKeysRequest{})
+                                       : Result<api::ListKeysReply>(api::ListKeysReply());
+  if (!before) return std::unexpected(before.error());
   const auto reply = c.client.call(request);
+  if (step == api::KEY_REMOVE && is_refused_as(reply, ErrorCode::kNotFound) &&
+      was_done(*before, step, request.key()))
+    return already_deleted(c, reply.error());
   if (!reply) return std::unexpected(reply.error());
-  c.print(c.json ? JsonWriter().value(*reply).take()
-                 : fmt::format("key {} {}, announced to {}\n", reply->fingerprint(), done,
-                               counted(reply->routers(), "router")));
+  const bool changed = !is_idempotent(c) || !was_done(*before, step, reply->fingerprint());
+  c.print(c.json    ? end_with_changed(c, JsonWriter().begin_object().fields(*reply), changed)
+          : changed ? fmt::format("key {} {}, announced to {}\n", reply->fingerprint(), done,
+                                  counted(reply->routers(), "router"))
+                    : std::string(kNothingChanged));
   return kDone;
 }
 

@@ -5,7 +5,9 @@
 
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "sluice/wire/flow_port.hpp"
+#include "sluice/wire/inet.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -37,6 +39,23 @@ std::string render_added(const api::AddPeerReply& r, const Paint&) {
 std::string render_deleted(const api::DeletePeerReply& r, const Paint&) {
   return fmt::format("deleted {}, which had {}\n", printable(r.peer().name()),
                      counted(r.peer().agents(), "agent"));
+}
+
+Outcome confirm_peer(Context& c, const api::AddPeerRequest& wanted, const Error& exists) {
+  const auto status = c.client.call(api::StatusRequest{});
+  if (!status) return std::unexpected(status.error());
+  const auto peers = c.client.call(api::ListPeersRequest{});
+  if (!peers) return std::unexpected(peers.error());
+  const auto port = static_cast<std::uint16_t>(status->message_port());
+  for (const api::Peer& peer : peers->peers()) {
+    if (peer.name() != wanted.name() ||
+        parse_endpoint(peer.address(), port) != parse_endpoint(wanted.address(), port))
+      continue;
+    api::AddPeerReply reply;
+    *reply.mutable_peer() = peer;
+    return show_change(c, Result<api::AddPeerReply>(reply), render_added, false);
+  }
+  return already_exists(c, exists);
 }
 
 // While a key is changed, says how many agents still depend on the previous one.
@@ -87,13 +106,16 @@ Outcome peer_add(Context& c) {
   api::AddPeerRequest request;
   request.set_name(c.args.text("PEER"));
   request.set_address(c.args.text("ADDRESS"));
-  return show(c, c.client.call(request), render_added);
+  const auto reply = c.client.call(request);
+  if (!is_refused_as(reply, ErrorCode::kAlreadyExists)) return show_change(c, reply, render_added);
+  return is_idempotent(c) ? confirm_peer(c, request, reply.error())
+                          : already_exists(c, reply.error());
 }
 
 Outcome peer_delete(Context& c) {
   api::DeletePeerRequest request;
   request.set_name(c.args.text("PEER"));
-  return show(c, c.client.call(request), render_deleted);
+  return show_deletion(c, c.client.call(request), render_deleted);
 }
 
 Outcome peer_list(Context& c) {

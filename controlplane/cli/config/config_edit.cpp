@@ -1,5 +1,5 @@
-// config set, add, delete, edit, diff, merge, discard: they change the candidate, a text that is
-// not in effect yet, and compare it with the file.
+// config set, add, delete, move, edit, diff, merge, discard: they change the candidate, a text that
+// is not in effect yet, and compare it with the file.
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <unistd.h>
@@ -12,14 +12,18 @@
 #include <utility>
 
 #include "config/change/candidate.hpp"
+#include "config/change/key_edits.hpp"
 #include "config/change/next_start.hpp"
 #include "config/change/rewrite.hpp"
+#include "config/change/spelling.hpp"
+#include "config/load/lost_traffic.hpp"
 #include "config/os/read_file.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/config/config_keys.hpp"
 #include "controlplane/cli/config/this_router.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -36,8 +40,11 @@ Result<History> history_of(Context& c) {
 
 Result<Candidate> candidate_of(const History& history) {
   auto candidate = config::read_candidate(history);
-  if (candidate || candidate.error().code() != ErrorCode::kNotFound) return candidate;
+  if (!candidate && candidate.error().code() != ErrorCode::kNotFound) return candidate;
   auto text = history.text();
+  // A candidate without changes follows the file, so that a repeated command sees the real state.
+  if (candidate && (candidate->text != candidate->base || !text || *text == candidate->base))
+    return candidate;
   if (!text) return std::unexpected(text.error());
   return config::begin_candidate(std::move(*text));
 }
@@ -67,7 +74,7 @@ Outcome show_changes(Context& c, const History& history, const std::string& befo
     JsonWriter json;
     json.begin_object().member("file", history.file());
     write_json(*effects, json);
-    c.print(json.end_object().take());
+    c.print(json.member("changed", !effects->changes.empty()).end_object().take());
   } else {
     c.print(effects->changes.empty() ? "nothing changed\n" : text_of(*effects, c.paint));
   }
@@ -88,8 +95,20 @@ Result<std::string> text_with(const Context& c, Candidate& candidate, Node& want
   return candidate.stem = std::move(changed->text);
 }
 
+// An item that is deleted and added again returns to its place, unless the order was changed.
+void restore_places(Node& after, Node before, const Candidate& candidate) {
+  const auto stem = config::document_of(candidate.stem, "the candidate");
+  if (!stem) return;
+  const Node as_given = before;
+  order_items_like(before, *stem);
+  if (same_value(before, as_given)) order_items_like(after, *stem);
+}
+
+enum class Places : std::uint8_t { kAsEdited, kRestored };
+
 // Changes the document of the candidate, and shows the changes.
-Outcome change(Context& c, const std::function<Status(Node& document)>& apply) {
+Outcome change(Context& c, const std::function<Status(Node& document)>& apply,
+               Places places = Places::kAsEdited) {
   auto history = history_of(c);
   if (!history) return std::unexpected(history.error());
   auto lock = history->lock();
@@ -100,8 +119,8 @@ Outcome change(Context& c, const std::function<Status(Node& document)>& apply) {
   if (!before) return fail(Error(before.error()), "correct it with `sluice config edit`");
   Node after = *before;
   if (auto ok = apply(after); !ok) return std::unexpected(ok.error());
-  if (const auto stem = config::document_of(candidate->stem, "the candidate"))
-    order_items_like(after, *stem);
+  keep_spelling(after, *before);
+  if (places == Places::kRestored) restore_places(after, *before, *candidate);
   auto text = text_with(c, *candidate, after);
   if (!text) {
     return fail(std::move(text.error()),
@@ -115,20 +134,31 @@ Outcome change(Context& c, const std::function<Status(Node& document)>& apply) {
   return shown;
 }
 
-Status no_item_yet(const NamedKey& key, const Node& document) {
-  if (config::find_value(document, key.path) == nullptr) return {};
-  return fail(ErrorCode::kInvalidArgument,
-              fmt::format("{0} already exists; `sluice config set {0}.KEY VALUE` changes it",
-                          config::text_of_path(key.path)));
+Result<config::KeyEdit> edit_of(const Context& c) {
+  using enum config::RulePosition::Kind;
+  config::KeyEdit edit{.key = c.args.all("KEY").front(),
+                       .words = c.args.all("VALUE"),
+                       .is_idempotent = is_idempotent(c)};
+  for (const auto& [option, kind] :
+       {std::pair{"before", kBefore}, {"after", kAfter}, {"first", kFirst}, {"last", kLast}}) {
+    if (!c.args.has(option)) continue;
+    if (edit.position.kind != kAny)
+      return wrong_usage("specify only one of --before, --after, --first and --last");
+    edit.position = {kind, c.args.text(option)};
+  }
+  return edit;
 }
 
-Status needs_value(const NamedKey& key) {
-  if (!key.info->has_keys()) return {};
-  const std::string name = config::text_of_path(key.path);
-  return fail(ErrorCode::kInvalidArgument,
-              key.info->kind == config::KeyInfo::Kind::kList && !key.is_item
-                  ? fmt::format("{0} is a list; use `sluice config add {0}.NAME` or `delete`", name)
-                  : fmt::format("{0} has keys of its own; specify one: {0}.KEY", name));
+// The effects of a change are found without reading the rules file, whose rules come last.
+void note_hidden_file_rules(const History& history, const Candidate& candidate,
+                            std::vector<std::string>& notes) {
+  if (!candidate.text.contains("rules-file")) return;
+  const auto config = config::parse(candidate.text, history.file(), config::Files::kRead);
+  if (!config) return;
+  for (const config::TrafficWarning& warning : config::hidden_rules(*config)) {
+    std::string note = "rules: " + warning.message;
+    if (std::ranges::count(notes, note) == 0) notes.push_back(std::move(note));
+  }
 }
 
 std::string temporary_copy(const std::string& text) {
@@ -156,52 +186,38 @@ Outcome config_set(Context& c) {
   if (!assignments) return std::unexpected(assignments.error());
   return change(c, [&](Node& document) -> Status {
     for (const Assignment& given : *assignments) {
-      const auto key = find_key(given.key, document, false, true);
-      if (!key) return std::unexpected(key.error());
-      if (auto ok = needs_value(*key); !ok) return ok;
-      auto value = value_of_key(*key->info, given.words, document);
-      if (!value) return std::unexpected(value.error());
-      if (auto ok = put_value(document, key->path, std::move(*value)); !ok) return ok;
+      if (auto ok = config::set_key(document, {.key = given.key, .words = given.words}); !ok)
+        return ok;
     }
     return {};
   });
 }
 
 Outcome config_add(Context& c) {
-  return change(c, [&](Node& document) -> Status {
-    const auto key = find_key(c.args.text("KEY"), document, true);
-    if (!key) return std::unexpected(key.error());
-    const auto& words = c.args.all("VALUE");
-    if (key->info->kind == config::KeyInfo::Kind::kValues && !words.empty()) {
-      const auto values = value_of_key(*key->info, words, document);
-      return values ? add_values(document, *key, *values) : std::unexpected(values.error());
-    }
-    if (!key->is_item) {
-      return fail(
-          ErrorCode::kInvalidArgument,
-          fmt::format("{} is not an item of a list, such as ports.NAME; use `sluice config set`",
-                      config::text_of_path(key->path)));
-    }
-    if (auto ok = no_item_yet(*key, document); !ok) return ok;
-    auto item = new_item(*key, words, document);
-    if (!item) return std::unexpected(item.error());
-    return put_value(document, key->path, std::move(*item));
-  });
+  const auto edit = edit_of(c);
+  if (!edit) return std::unexpected(edit.error());
+  const auto add = [&](Node& document) -> Status {
+    const auto note = config::add_to_key(document, *edit);
+    if (!note) return std::unexpected(note.error());
+    if (!note->empty()) c.environment.err(fmt::format("note: {}\n", printable(*note)));
+    return {};
+  };
+  const bool has_position = edit->position.kind != config::RulePosition::Kind::kAny;
+  return change(c, add, has_position ? Places::kAsEdited : Places::kRestored);
 }
 
 Outcome config_delete(Context& c) {
-  return change(c, [&](Node& document) -> Status {
-    const auto key = find_key(c.args.text("KEY"), document, false);
-    if (!key) return std::unexpected(key.error());
-    const auto& words = c.args.all("VALUE");
-    if (!words.empty()) return remove_values(document, *key, config::list_of_texts(words));
-    if (config::find_value(document, key->path) == nullptr) {
-      return fail(ErrorCode::kInvalidArgument,
-                  config::text_of_path(key->path) +
-                      " is not in the configuration, so it already has its default value");
-    }
-    return put_value(document, key->path, std::nullopt);
-  });
+  const auto edit = edit_of(c);
+  if (!edit) return std::unexpected(edit.error());
+  return change(c, [&](Node& document) { return config::delete_key(document, *edit); });
+}
+
+Outcome config_move(Context& c) {
+  const auto edit = edit_of(c);
+  if (!edit) return std::unexpected(edit.error());
+  if (edit->position.kind == config::RulePosition::Kind::kAny)
+    return wrong_usage("specify the position with --before, --after, --first or --last");
+  return change(c, [&](Node& document) { return config::move_rule(document, *edit); });
 }
 
 Outcome config_diff(Context& c) {
@@ -209,8 +225,9 @@ Outcome config_diff(Context& c) {
   if (!history) return std::unexpected(history.error());
   const auto candidate = candidate_of(*history);
   if (!candidate) return std::unexpected(candidate.error());
-  const auto effects = config::effects_of(candidate->base, candidate->text, history->file());
+  auto effects = config::effects_of(candidate->base, candidate->text, history->file());
   if (!effects) return std::unexpected(effects.error());
+  if (!effects->changes.empty()) note_hidden_file_rules(*history, *candidate, effects->notes);
   const auto state = c.client.call(api::ConfigStateRequest{});
   const auto wrong = effects->changes.empty()
                          ? std::vector<std::string>{}

@@ -51,7 +51,7 @@ std::vector<std::string> complete_key(std::string_view text, const Node& documen
   std::vector<std::string> found;
   if (!above) return found;
   const std::string prefix = before.empty() ? "" : before + ".";
-  if (above->info->kind == KeyInfo::Kind::kList && !above->is_item) {
+  if (above->info->has_items() && !above->is_item) {
     const Node* const list = config::find_value(document, above->path);
     if (list == nullptr || !list->is_list()) return found;
     for (const std::string& name : config::names_of_items(*list))

@@ -54,8 +54,14 @@ Result<std::string> render(std::string_view all, const std::string& name, bool j
   if (!document) return std::unexpected(document.error());
   const auto key = config::find_key(name, *document, false);
   if (!key) return std::unexpected(key.error());
+  if (key->path.empty()) return wrong_usage("the key is empty");
   const Node* const found = config::find_value(*document, key->path);
-  const Node value = found != nullptr ? *found : omitted_value(*key->info);
+  Node value = found != nullptr ? *found : omitted_value(*key->info);
+  // An entry of `allow` that is a plain number stands for its tenant with all capabilities.
+  const Node* const parent =
+      config::find_value(*document, {key->path.begin(), key->path.end() - 1});
+  if (parent != nullptr && parent->is_scalar())
+    value = value.is_list() ? config::list_of_texts({&key->info->fallback, 1}) : *parent;
   if (json) return config::one_line(value, config::Form::kJson);
   if (value.is_scalar()) return printable(value.text);
   return config::needs_lines(value) ? config::block_lines(value, 0, {})

@@ -7,6 +7,7 @@
 #include "controlplane/cli/job/output.hpp"
 #include "controlplane/cli/job/session.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "sluice/base/random.hpp"
 
 namespace sluice::cli {
@@ -51,6 +52,7 @@ Outcome apply_to_ids(Context& c, std::string_view op) {
   const auto& ids = c.args.all("ID");
   const auto ok =
       session.perform_each(op, ids, [&](const std::string& id, const Result<Reply>& reply) {
+        if (!reply && is_idempotent(c)) return;
         if (!reply) {
           c.environment.err(fmt::format("sluice: {}: {}\n", id, reply.error().message()));
           if (reply.error().code() == ErrorCode::kNotFound && ids.size() == 1 && !c.json)
@@ -72,11 +74,14 @@ Outcome apply_to_ids(Context& c, std::string_view op) {
         }
         ++found;
       });
-  if (c.json && (ok || found != 0)) c.print(json.end_array().end_object().take());
+  if (c.json && (ok || found != 0)) c.print(end_with_changed(c, json.end_array(), found != 0));
   print_warning(c, warning);
   warn_of_waiting_jobs(c, waiting);
   if (!ok) return std::unexpected(ok.error());
-  return found == ids.size() ? kDone : kFailed;
+  if (is_idempotent(c) && found == 0 && !c.json) c.print(kNothingChanged);
+  if (is_idempotent(c) || found == ids.size()) return kDone;
+  if (op == "delete") c.environment.err("with --idempotent, an unknown job is not an error\n");
+  return kFailed;
 }
 
 bool is_changed_by(const Invocation& args, std::string_view op, const JobStatus& job) {
@@ -169,8 +174,10 @@ Outcome apply_to_matches(Context& c, std::string_view op, std::string_view parti
     if (review->knows_passes)
       json.member("revoked", review->revoked).member("expired", review->expired);
     if (review->early != 0) json.member("early", review->early);
-    c.print(c.json ? json.end_object().take()
-                   : fmt::format("{} {}\n", participle, counted(changed, "job")));
+    c.print(c.json ? end_with_changed(c, json, changed != 0)
+            : changed == 0 && is_idempotent(c)
+                ? std::string(kNothingChanged)
+                : fmt::format("{} {}\n", participle, counted(changed, "job")));
   }
   print_warning(c, warning);
   return ok ? Outcome(kDone) : std::unexpected(ok.error());

@@ -97,6 +97,7 @@ Outcome config_reload(Context& c);
 Outcome config_set(Context& c);
 Outcome config_add(Context& c);
 Outcome config_delete(Context& c);
+Outcome config_move(Context& c);
 Outcome config_diff(Context& c);
 Outcome config_edit(Context& c);
 Outcome config_merge(Context& c);

@@ -3,6 +3,7 @@
 
 #include "config/os/whole_file.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "controlplane/cli/shell/store_stream.hpp"
 
 namespace sluice::cli {
@@ -143,10 +144,14 @@ Outcome store_delete(Context& c) {
   api::DeleteTenantRequest request;
   request.set_tenant(tenant_of(c));
   request.set_confirmed(c.args.has("yes"));
-  const auto report =
-      follow<api::DeleteTenantReply>(c, request, {"deleting", "entry", "entries"}, render_deletion);
-  if (!report) return std::unexpected(report.error());
-  return report->jobs_error().empty() ? kDone : kFailed;
+  const auto report = report_of<api::TenantDeleted, api::DeleteTenantReply>(
+      c, request, {"deleting", "entry", "entries"}, [](const auto&) { return Status(); });
+  const bool has_failed = report && !report->jobs_error().empty();
+  // The router records a configured tenant again after each deletion.
+  const bool changed = report && (report->agents() + report->jobs() != 0 ||
+                                  report->records() > (report->configured() ? 1U : 0U));
+  const auto shown = show_deletion(c, report, render_deletion, changed || has_failed);
+  return has_failed ? kFailed : shown;
 }
 
 }  // namespace sluice::cli

@@ -58,6 +58,8 @@ is "a job is cancelled" "$(s job cancel "$id")" "$id cancelled"
 check "and has no result" exits 1 cancelled job result "$id"
 is "it is retried" "$(s job retry "$id")" "$id waiting"
 is "and deleted" "$(s job delete "$id")" "$id deleted"
+check "a second deletion names the option for scripts" exits 1 --idempotent job delete "$id"
+is "with which it changes nothing" "$(s job delete "$id" --idempotent --json | query .changed)" false
 check "an unknown job fails, but does not hide the others" exits 1 '^state +done' job show "$id" "$first"
 
 s pass create dev/dev/other --tenant dev --router "$folder/dev.run/local/local" --file other.agent >/dev/null

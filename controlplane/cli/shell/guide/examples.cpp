@@ -56,7 +56,8 @@ constexpr Example kCommandExamples[] = {
     {"gateway show", "List the gateway's settings", "sluice gateway show"},
     {"gateway set", "Change a limit", "sluice gateway set limits.agents 5000"},
     {"gateway set", "Change several keys at once, to serve HTTPS",
-     "sluice gateway set listen=0.0.0.0:443 certificate=chain.pem key=key.pem"},
+     "sluice gateway set listen=0.0.0.0:443 certificate=chain.pem key=key.pem \\\n"
+     "  url=https://agents.example.com"},
     {"gateway add", "Block one more user", "sluice gateway add sign-in.blocked bob@example.com"},
     {"gateway add", "Let a group of signed-in users call an MCP server",
      "sluice gateway add sign-in.grants claim=groups has=engineering call=mcp/demo"},
@@ -120,9 +121,13 @@ constexpr Example kCommandExamples[] = {
      "sluice config set tenants.lab.rate 100k && sluice config commit"},
     {"tenant", "Require encryption for an existing tenant",
      "sluice config set tenants.main.seal required && sluice config commit"},
-    {"tenant", "Let its agents call @orders of tenant 1",
-     "sluice config add tenants.lab.allow '{tenant: 1, capabilities: [orders]}'\n"
+    {"tenant", "Let lab call @orders of main, whose replies need an entry too",
+     "sluice config set tenants.lab.allow.main.capabilities orders\n"
+     "sluice config set tenants.main.allow.lab.capabilities '[]'\n"
      "sluice config commit"},
+    {"tenant", "Any entry also allows calls by name to all agents; remove both",
+     "sluice config delete tenants.lab.allow.main\n"
+     "sluice config delete tenants.main.allow.lab && sluice config commit"},
     {"tenant", "Remove it; 'sluice store delete' deletes its data",
      "sluice config delete tenants.lab && sluice config commit"},
     {"tenant list", "List the tenants; 'sluice tenant --help' shows how to change them",
@@ -135,10 +140,11 @@ constexpr Example kCommandExamples[] = {
      "sluice node force-leave r2"},
     {"cluster", "List the routers of the cluster", "sluice node list"},
     {"cluster", "Take this router out of the cluster", "sluice node leave"},
-    {"cluster init", "Create a cluster on the first router", "sluice cluster init"},
-    {"cluster join", "Join the cluster of the router r1, and import its tenants",
+    {"cluster init", "Create a cluster, whose other routers are behind the port agents",
+     "sluice cluster init --port agents"},
+    {"cluster join", "Join the cluster of the router r1; its tenant main replaces ours",
      "ssh r1 sluice cluster join-token --tenants |\n"
-     "  sluice cluster join --token-file -"},
+     "  sluice cluster join --token-file - --replace-tenants"},
     {"cluster join-token", "Print the token for 'sluice cluster join'",
      "sluice cluster join-token"},
     {"cluster check", "Check the health of the cluster", "sluice cluster check"},
@@ -170,6 +176,9 @@ constexpr Example kCommandExamples[] = {
     {"rule", "Drop messages by content; the tenant's payloads are then not encrypted",
      "sluice config add rules.no-secrets tenant=1 match=password action=drop\n"
      "sluice config commit"},
+    {"rule", "Exempt a service from that rule; only the first matching rule applies",
+     "sluice config add rules.vault tenant=1 'from=acme/prod/vault/*' \\\n"
+     "  action=count --before no-secrets && sluice config commit"},
     {"rule", "Delete a rule", "sluice config delete rules.no-secrets && sluice config commit"},
     {"rule list", "List the rules; 'sluice rule --help' shows how to change them",
      "sluice rule list"},
@@ -214,13 +223,21 @@ constexpr Example kCommandExamples[] = {
     {"config reload", "Apply a file that you have edited by hand", "sluice config reload"},
     {"config set", "Limit a tenant's messages per second",
      "sluice config set tenants.main.rate 2M && sluice config commit"},
-    {"config set", "Serve metrics for Prometheus",
-     "sluice config set metrics.listen 127.0.0.1:9464 && sluice config commit"},
+    {"config set", "Serve metrics to a Prometheus server on another host",
+     "sluice config set metrics.listen 10.0.0.1:9464 && sluice config commit"},
     {"config add", "Add a port; 'sluice config commit' then applies the change",
      "sluice config add ports.lab device=net_tap1 addresses=10.0.3.1/24"},
     {"config add", "Add a value to a list", "sluice config add ports.lab.addresses 10.0.4.1/24"},
     {"config add", "Add a tenant; 'sluice tenant --help' shows all steps",
      "sluice config add tenants.lab token-key-file=lab.key seal=required"},
+    {"config add", "Add a route in a script that may run again",
+     "sluice config add routes.10.50.0.0/16 via=10.0.0.254 --idempotent\n"
+     "sluice config commit"},
+    {"config move", "Let a rule take precedence over another one",
+     "sluice config move rules.no-secrets --before batch && sluice config commit"},
+    {"config delete", "Delete a route, or succeed if it is already gone",
+     "sluice config delete routes.10.50.0.0/16 --idempotent\n"
+     "sluice config commit"},
     {"config delete", "Reset a key to its default",
      "sluice config delete log.level && sluice config commit"},
     {"config edit", "Edit the configuration, and apply it",

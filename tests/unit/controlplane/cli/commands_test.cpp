@@ -514,10 +514,10 @@ TEST(CommandTable, EveryCommandHasATest) {
       "selector import", "selector affected", "selector publish",
       // loadtest_test.cpp and tests/e2e/loadtest.sh
       "loadtest agents", "loadtest neighbors", "loadtest pcap", "loadtest run", "loadtest clean",
-      // config_test.cpp, apply_test.cpp and tests/e2e/configure.sh
+      // config_test.cpp, apply_test.cpp, edit_test.cpp and tests/e2e/configure.sh
       "config set", "config add", "config delete", "config edit", "config diff", "config merge",
       "config discard", "config commit", "config confirm", "config rollback", "config history",
-      "config apply", "config help", "gateway apply"};
+      "config apply", "config help", "config move", "gateway apply"};
   for (const auto& row : rows()) {
     tested.push_back(row.words[0]);
     if (row.words.size() > 1) tested.push_back(row.words[0] + " " + row.words[1]);

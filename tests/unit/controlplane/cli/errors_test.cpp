@@ -79,7 +79,9 @@ TEST_F(Errors, UnknownAgentsAreTheControlPlanesOwnWords) {
        {std::vector<std::string>{"agent", "delete"}, {"agent", "resolve"}, {"route", "lookup"}}) {
     const auto ran = router_.run({words[0], words[1], "a/b/c/x"});
     EXPECT_EQ(ran.status, kFailed);
-    EXPECT_EQ(ran.err, "sluice: no agent 'a/b/c/x'; did you mean 'a/b/c/y'?\n");
+    const std::string hint =
+        words[1] == "delete" ? "with --idempotent, this is not an error\n" : "";
+    EXPECT_EQ(ran.err, "sluice: no agent 'a/b/c/x'; did you mean 'a/b/c/y'?\n" + hint);
   }
 }
 
