@@ -11,7 +11,7 @@ local REGISTER_REPLY, RESOLVE_REPLY, NOTICE, LINK_PROBE, LOAD = 2, 5, 6, 9, 10
 local HEARTBEAT, HEARTBEAT_REPLY = 11, 12
 local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, AT_WORK = 1, 2, 3, 4, 5, 7
 local COMPRESSED, ENCRYPTED = 16, 32
-local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE, JOB = 1, 2, 3, 4, 5, 6
+local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE, JOB, STAND_IN = 1, 2, 3, 4, 5, 6, 7
 
 local types = {[0] = "data", "register", "register-reply", "unregister", "resolve", "resolve-reply", "notice", "echo",
   "echo-reply", "link-probe", "load", "heartbeat", "heartbeat-reply"}
@@ -79,6 +79,7 @@ define("option.trace_id", "bytes", "Trace id")
 define("option.parent_id", "bytes", "Parent id")
 define("option.traceparent", "string", "traceparent")
 define("option.tracestate", "string", "tracestate")
+define("option.stand_in", "string", "Name of the stand-in")
 define("option.job", "guid", "Job")
 define("option.attempt", "uint32", "Attempt")
 define("option.token", "uint64", "Token of the attempt")
@@ -446,6 +447,8 @@ local function show_options(tvb, stop, parent)
     item:add(fields["option.units"], tvb(at + 1, 1))
     if kind == TRACE_STATE then
       item:add(fields["option.tracestate"], tvb(at + 2, size - 2))
+    elseif kind == STAND_IN then
+      item:add(fields["option.stand_in"], tvb(at + 2, size - 2))
     elseif option_kinds[kind] and size ~= ((kind == SEAL or kind == TRACE or kind == JOB) and 32 or 16) then
       item:add_proto_expert_info(malformed, "The option has a wrong length")
     elseif kind == JOB then

@@ -260,6 +260,10 @@ class DissectorTest(unittest.TestCase):
         [shown] = map(values, dissect([with_options(seal + trace + job, 1, b"x")], 9999))
         self.assertEqual([number(shown["sluice.option." + name]) for name in ("attempt", "token")], [3, 99])
         self.assertEqual(shown["sluice.option.job"].replace("-", ""), ID.hex())
+        name = "a/b/c/1.stand-in-0123456789abcdef"
+        [shown] = map(values, dissect([with_options(b"\7\3" + name.encode().ljust(46, b"\0"), 1, b"x")], 9999))
+        self.assertNotIn("_ws.expert", shown)
+        self.assertEqual(shown["sluice.option.stand_in"], name)
 
     def test_short_and_malformed_messages_get_a_note(self):
         whole = [bytes.fromhex(row["datagram"]) for row in VECTORS] + [
