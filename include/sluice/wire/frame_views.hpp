@@ -224,6 +224,10 @@ class RefusalView : public FrameView {
   std::uint32_t packet_;
 };
 
+// No message has this number, so a cancel frame with it cancels nothing. Every release acknowledges
+// such a frame. With a payload, it is the introduction of a stand-in.
+inline constexpr std::uint64_t kNoTransfer = 0;
+
 // Its transfer() is the message whose delivery or reply is no longer wanted.
 class CancelView : public FrameView {
  public:

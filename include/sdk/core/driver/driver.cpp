@@ -62,8 +62,9 @@ Driver::Driver(Identity identity, const EngineOptions& options, std::optional<Se
       datagrams_(4) {
   session_.spread();
   engine_.options().sends_options = !sealer_;
-  if (const Identity& own = session_.identity(); !sealer_)
-    engine_.options().stand_in_option = stand_in_option(own.id, own.name);
+  const Identity& own = session_.identity();
+  engine_.options().introduction = introduction_of(own.id, own.name, options.stands_in_for);
+  if (!sealer_) engine_.options().stand_in_option = stand_in_option(own.id, own.name);
 }
 
 std::uint64_t Driver::submit(CallOptions&& options, std::uint64_t now_ns) {

@@ -1,10 +1,7 @@
 #include "sdk/core/engine/demultiplexer.hpp"
 
-#include <algorithm>
 #include <memory>
 #include <utility>
-
-#include "sdk/core/engine/caller/held_records.hpp"
 
 namespace sluice::agentlib {
 
@@ -99,14 +96,13 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope, FrameView fra
                                                                          FrameView frame,
                                                                          std::uint64_t now_ns) {
   if (frame.kind() == FrameKind::kAck) {
-    CallerSide::note_queue(peer, AckView(frame));
+    RecordSender::handle_acknowledgement(peer, AckView(frame));
     peer.handle_limits(AckView(frame), now_ns);
   }
   PeerTransport::handle_acknowledgement(peer, in.envelope, frame, now_ns, arrived_);
-  std::uint64_t first_cancelled = UINT64_MAX;
   for (const auto& message : arrived_) {
     if (message->kind == FrameKind::kCancel) {
-      first_cancelled = std::min(first_cancelled, message->transfer);
+      RecordSender::handle_cancelled(peer, *message);
     } else if ((message->flags & frame_flag::kReply) == 0) {
       caller_.calls().handle_arrived(peer, *message, frame, now_ns);
     } else if ((message->flags & frame_flag::kPart) != 0) {
@@ -114,8 +110,6 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope, FrameView fra
     }
   }
   arrived_.clear();
-  if (first_cancelled != UINT64_MAX)
-    confirm_released_records(caller_.calls(), peer, first_cancelled);
 }
 
 void Demultiplexer::handle_fragment(Peer& peer, const Received& in, FragmentView frame,
@@ -139,7 +133,6 @@ void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
   Peer* peer = identify_sender(in, frame, now_ns);
   if (peer == nullptr) return;
   transport_.handle_features(*peer, frame);
-  const std::uint64_t oldest = peer->sender().oldest_transfer();
   if (frame.is_addressed_to(inputs_.options.incarnation))
     handle_acknowledgement(*peer, in, frame, now_ns);
   switch (frame.kind()) {
@@ -156,7 +149,7 @@ void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
       handle_refusal(*peer, RefusalView(frame), now_ns);
       break;
     case FrameKind::kCancel:
-      handle_cancel(*peer, CancelView(frame));
+      handle_cancel(*peer, in, CancelView(frame));
       break;
     case FrameKind::kAtWork:
       caller_.replies().handle_list(*peer, in.payload.subspan(sizeof header), now_ns);
@@ -168,8 +161,7 @@ void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
     case FrameKind::kAck:
       break;
   }
-  if (peer->sender().oldest_transfer() != oldest)
-    confirm_released_records(caller_.calls(), *peer, oldest);
+  caller_.calls().confirm_released(*peer);
   server_.records().deliver_ready(*peer);
   caller_.selector().send_if_established(*peer, now_ns);
   transport_.peers().schedule(*peer);
@@ -208,8 +200,9 @@ void Demultiplexer::handle_refusal(Peer& peer, RefusalView refusal, std::uint64_
     server_.requests().cancel(peer, removed->transfer);
 }
 
-void Demultiplexer::handle_cancel(Peer& peer, CancelView cancel) {
+void Demultiplexer::handle_cancel(Peer& peer, const Received& in, CancelView cancel) {
   PeerTransport::handle_cancel(peer, cancel);
+  if (cancel.transfer() == kNoTransfer) return RecordReceiver::handle_introduction(peer, in);
   server_.admission().withdraw(peer.id(), cancel.transfer());
   server_.requests().cancel(peer, cancel.transfer());
 }

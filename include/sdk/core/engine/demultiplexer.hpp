@@ -56,8 +56,9 @@ class Demultiplexer {
   // refuses a fragment. The transport and the fragment's call then wait, retry or fail. A reply
   // that is refused for good is dropped, and its request is cancelled.
   void handle_refusal(Peer& peer, RefusalView refusal, std::uint64_t now_ns);
-  // Stops receiving the message, and cancels its ticket or its request.
-  void handle_cancel(Peer& peer, CancelView cancel);
+  // Stops receiving the message, and cancels its ticket or its request. A frame without a
+  // message can introduce a stand-in.
+  void handle_cancel(Peer& peer, const Received& in, CancelView cancel);
   // Handles a router's report that it could not deliver a datagram. The transport resends, slows
   // down or lowers the datagram size, and the affected calls wait, retry or fail.
   void handle_notice(const Received& in, std::uint64_t now_ns);

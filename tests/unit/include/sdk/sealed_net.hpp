@@ -40,16 +40,17 @@ class Net {
 
   // It answers each request with the same text.
   struct Agent final : Network {
-    Agent(Net& its_net, const Identity& identity)
+    Agent(Net& its_net, const Identity& identity, const std::string& stands_in_for)
         : net(its_net),
           id(identity.id),
-          driver(identity, options_of(identity), std::nullopt, *this) {}
+          driver(identity, options_of(identity, stands_in_for), std::nullopt, *this) {}
 
-    static EngineOptions options_of(const Identity& identity) {
+    static EngineOptions options_of(const Identity& identity, const std::string& stands_in_for) {
       return {.self = identity.id,
               .tenant = identity.tenant,
               .epoch_ns = kEpochNs,
-              .secret = SipKey::of(identity.id.bytes)};
+              .secret = SipKey::of(identity.id.bytes),
+              .stands_in_for = stands_in_for};
     }
     Status send(std::size_t, std::span<const Datagram> datagrams) override {
       for (const Datagram& one : datagrams) {
@@ -88,13 +89,14 @@ class Net {
 
   // Replaces an agent of this name. `claims` nullopt: it has a token.
   Agent& start(const std::string& name, const std::vector<std::string>& capabilities = {},
-               const std::optional<agent::PassClaims>& claims = agent::PassClaims{}) {
+               const std::optional<agent::PassClaims>& claims = agent::PassClaims{},
+               const std::string& stands_in_for = "") {
     Identity identity{.name = name, .id = id_of_name(name), .tenant = 1};
     identity.routers.resize(1);
     if (claims) identity.pass = vouching.pass_for(name, *claims);
     if (identity.pass) identity.tenant = identity.pass->claims.tenant;
     agents_.remove_if([&](const Agent& one) { return one.id == identity.id; });
-    Agent& added = agents_.emplace_back(*this, identity);
+    Agent& added = agents_.emplace_back(*this, identity, stands_in_for);
     for (const std::string& capability : capabilities)
       std::ignore = added.driver.session().serve(capability, now_ns);
     run(1);

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <span>
 
-#include "sdk/core/engine/caller/held_records.hpp"
+#include "sdk/core/engine/caller/record_sender.hpp"
 
 namespace sluice::agentlib {
 
@@ -41,15 +41,9 @@ void Call::complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t 
   if (!is_repeated) attempts.queued_ns = to.sender().progress_ns();
   frame.set_timeout_ms(left_ms(now_ns));
   if (!to.identity()) frame.clear_post();
-  const std::uint64_t transfer = sending.message->transfer;
-  if (options.is_ordered && (options.batch_size > 1 || callee_of(to).queue.keeps_order())) {
-    frame.mark_records(transfer - to.sender().oldest_transfer(), options.batch_size > 1);
-    cancel_gaps_before(to, transfer);
-    callee_of(to).last_record = std::max(callee_of(to).last_record, transfer);
-  } else if (options.is_ordered) {
-    frame.mark_single_record();
-  }
+  RecordSender::complete_frame(*this, frame);
   if (sending.transfer != 0) return;
+  const std::uint64_t transfer = sending.message->transfer;
   sending.transfer = transfer;
   register_call(to, transfer, *this);
 }

@@ -5,8 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/caller/held_records.hpp"
-
 namespace sluice::agentlib {
 
 // ---- Refusals.
@@ -42,7 +40,7 @@ bool CallRecovery::handle_refusal(Peer& peer, const Outgoing& message, RefusalVi
 void CallRecovery::handle_busy(Call& call, Peer& peer, RefusalView refusal, std::uint64_t now_ns) {
   const RetryPolicy& retry = *call.options.retry;
   const BusyAnswer busy = refusal.busy();
-  if (ReceiverQueue& queue = callee_of(peer).queue; queue.keeps_order()) queue.room = 1;
+  RecordSender::handle_busy(peer);
   if (busy.is_at_work) {
     // The peer had begun nothing of the message, and now refuses all earlier packets, too.
     Sender::deny_through(*call.as<Sending>()->message, refusal.refused_packet());
@@ -61,24 +59,10 @@ void CallRecovery::handle_busy(Call& call, Peer& peer, RefusalView refusal, std:
     calls_.return_to_offers(call, now_ns);
 }
 
-void CallRecovery::hold_for_successor(Peer& peer, const Call& refused, std::uint64_t now_ns) {
+void CallRecovery::hold_for_successor(Peer& peer, Call& refused, std::uint64_t now_ns) {
   callee_of(peer).is_moving = true;
-  // The peer accepts no ordered message behind a rejected one. Those must not wait for their own
-  // refusals, or they could reach the successor first.
-  const std::uint64_t first = refused.as<Sending>()->transfer;
-  std::vector<Call*> calls;
-  for (const auto& message : peer.sender().messages()) {
-    Call* call = call_of(*message);
-    if (call == nullptr) continue;
-    const bool follows = refused.options.is_ordered && call->options.is_ordered &&
-                         (message->transfer == 0 || message->transfer > first);
-    // A message in doubt must keep its number, so the others keep theirs until the next refusal.
-    if (follows && call != &refused && message->awaits_proof()) return;
-    if (follows || call == &refused) calls.push_back(call);
-  }
-  for (Call* call : calls) {
+  for (Call* call : RecordSender::calls_to_move(peer, refused))
     calls_.restart(*call, now_ns);
-  }
 }
 
 // ---- Notices of routers.
@@ -189,7 +173,7 @@ void CallRecovery::handle_restart(Peer& peer, std::uint32_t first_new, const cha
   const std::uint64_t proof_due_ns =
       now_ns + std::max(kNsPerSecond, peer.sender().path().timeout_ns());
   const Sender::Arrived old = peer.sender().restart(first_new, proof_due_ns);
-  note_gaps_after_restart(peer);
+  calls_.records().handle_restart(peer, now_ns);
   for (const auto& message : peer.sender().messages())
     if (message->awaits_proof()) calls_.update(*call_of(*message), now_ns);
   for (const auto& message : old) {
@@ -209,7 +193,8 @@ void CallRecovery::handle_restart(Peer& peer, std::uint32_t first_new, const cha
   }
   std::vector<Call*> waiting;
   for (const auto& [transfer, call] : callee_of(peer).calls)
-    if (call->is<AwaitingReply>() || may_be_skipped(*call, now_ns)) waiting.push_back(call);
+    if (call->is<AwaitingReply>() || RecordSender::may_be_skipped(*call, now_ns))
+      waiting.push_back(call);
   for (Call* call : waiting)
     calls_.retry_or_fail(*call, restart_failure(why, was_delivered(*call)), now_ns);
 }

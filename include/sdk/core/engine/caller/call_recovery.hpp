@@ -53,7 +53,7 @@ class CallRecovery {
   void handle_busy(Call& call, Peer& peer, RefusalView refusal, std::uint64_t now_ns);
   // Marks the peer as moving, and restarts a refused one-way call, so that it waits for the
   // announced successor. If the call is ordered, the ordered calls behind it restart too.
-  void hold_for_successor(Peer& peer, const Call& refused, std::uint64_t now_ns);
+  void hold_for_successor(Peer& peer, Call& refused, std::uint64_t now_ns);
   // Stores a router's notice in the call, and acts on it. A missing receiver starts the wait for
   // it, or makes a call that skipped its offer try again. A rejection by a tenant, a rule or the
   // limit of replicas fails the call. An offer that the first router has dropped is repeated.

@@ -8,6 +8,7 @@
 
 #include "sdk/core/engine/common/by_transfer.hpp"
 #include "sdk/core/engine/common/chunks.hpp"
+#include "sdk/core/engine/common/fifo.hpp"
 #include "sdk/core/engine/transport/peer.hpp"
 
 namespace sluice::agentlib {
@@ -25,14 +26,26 @@ struct ReceiverQueue {
   bool keeps_order() const noexcept { return room.value_or(0) != 0; }
 };
 
+// What the RecordSender knows about its records to one agent.
+class SentRecords {
+  friend class RecordSender;
+
+  Fifo<std::uint64_t> held_;  // the transfers of the records that the agent may hold, in order
+  // The transfers that have ended without the agent's knowledge. While an older transfer is open,
+  // the agent would make new records wait for these, too.
+  std::vector<std::uint64_t> gaps_;
+  std::uint64_t last_ = 0;    // the highest transfer that was sent as an ordered record
+  bool has_waiting_ = false;  // Records make offers, and later ones must not pass them.
+  bool is_introduced_ =
+      false;  // The agent's process has acknowledged this stand-in's introduction.
+};
+
 struct Callee final : PeerExtension {
   static constexpr Slot kSlot = kCaller;
 
   // The open calls to the agent, by transfer number, from their first fragment on.
   ByTransfer<Call> calls;
-  // The transfers that have ended without the agent's knowledge; see held_records.hpp.
-  std::vector<std::uint64_t> gaps;
-  std::uint64_t last_record = 0;  // the highest transfer that was sent as an ordered message
+  SentRecords records;
   ReceiverQueue queue;
   ReadAhead read_ahead;  // for its streamed replies
   // The offer number of the latest invitation that a call has followed, and that call's id. They
@@ -41,10 +54,9 @@ struct Callee final : PeerExtension {
   std::uint64_t followed_call = 0;
   // The agent's EngineOptions::replica_tag, which shows that two agents belong to one program.
   std::uint32_t replica_tag = 0;
-  bool accepts_tools = false;      // Its latest accept frame announced routed tool calls.
-  bool is_moving = false;          // Calls wait for the successor that it has announced.
-  bool has_first_calls = false;    // Calls wait for the first contact with it.
-  bool has_first_records = false;  // Ordered calls wait for it, and later ones must not pass them.
+  bool accepts_tools = false;    // Its latest accept frame announced routed tool calls.
+  bool is_moving = false;        // Calls wait for the successor that it has announced.
+  bool has_first_calls = false;  // Calls wait for the first contact with it.
 };
 
 // Returns the peer's Callee, and creates it on first use.

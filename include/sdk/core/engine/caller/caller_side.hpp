@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 
 #include "sdk/core/engine/caller/call_recovery.hpp"
 #include "sdk/core/engine/caller/post_writer.hpp"
@@ -46,21 +45,12 @@ class CallerSide {
     return {peer.incarnation() != 0, peer.heard_ns(), callee_of(peer).queue, peer.identity().get(),
             peer.sender().path().extra_messages()};
   }
-  // Reads the state of the peer's queue from an acknowledgement frame.
-  static void note_queue(Peer& peer, AckView ack) {
-    callee_of(peer).queue = {ack.queue_space_plus_one(), ack.backlog()};
-  }
   // The peer is passing its name to a successor, for which new calls must wait.
   static void note_successor(Peer& peer) { callee_of(peer).is_moving = true; }
-  // Ends the wait for a successor, and resets the peer's queue state. If the previous process kept
-  // order or was moving, the new one is assumed to keep order without room, and is probed.
+  // Ends the wait for a successor, and resets the peer's queue state.
   static void note_restart(Peer& peer) {
-    Callee& callee = callee_of(peer);
-    // Messages in flight keep their order. A probe finds out whether the new process supports that.
-    const bool keeps_order = callee.is_moving || callee.queue.keeps_order();
-    callee.is_moving = false;
-    callee.queue = {.room = keeps_order ? std::optional(1U) : std::nullopt};
-    if (keeps_order) peer.request_probe();
+    RecordSender::reset_queue(peer);
+    callee_of(peer).is_moving = false;
   }
 
  private:

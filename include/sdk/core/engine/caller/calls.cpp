@@ -6,7 +6,6 @@
 #include <string>
 #include <utility>
 
-#include "sdk/core/engine/caller/held_records.hpp"
 #include "sdk/core/engine/common/tool_call.hpp"
 
 namespace sluice::agentlib {
@@ -117,12 +116,12 @@ void Calls::begin(Call& call, std::uint64_t now_ns) {
     const bool asks_first =
         given.handler || (call.upload && !peer->supports(agent_feature::kParts));
     Callee& callee = callee_of(*peer);
-    const bool must_wait = callee.is_moving || (given.is_ordered && callee.has_first_records);
+    const bool must_wait = callee.is_moving || records_.must_wait(call, *peer, now_ns);
     if (!asks_first && !must_wait && transport_.is_established(*peer, now_ns))
       return send_to(call, *peer, now_ns);
     call.state.emplace<Connecting>().first_contact = asks_first ? 0 : call.attempts.order;
     callee.has_first_calls |= !asks_first;
-    callee.has_first_records |= given.is_ordered;
+    RecordSender::note_waiting(call, *peer);
   } else {
     return fail(call,
                 {.reason = SLUICE_SYSTEM,
@@ -254,14 +253,9 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   if (call.options.is_post) message->flags |= frame_flag::kPost;
   message->type = call.options.type;
   message->priority = call.priority();
-  // A channel already tells the receiver the name. The option never displaces a trace context.
-  if (const Bytes name = inputs_.options.stand_in_option;
-      !name.empty() && call.options.is_ordered && !peer.identity() &&
-      call.option_bytes() + name.size() <= kMaxOptionBytes)
-    call.options.header_option = name;
+  records_.prepare(call, peer, *message);
   message->option_bytes = static_cast<std::uint8_t>(call.option_bytes());
   message->is_recorded = call.has(SLUICE_TRACE);
-  message->is_ordered = call.options.is_ordered;
   const Payload& compressed = call.options.compressed;
   message->payload =
       (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();
@@ -297,8 +291,7 @@ void Calls::mark_delivered(Call& call, Peer& peer, std::uint64_t transfer, std::
   Receiver& receiver = call.state.emplace<AwaitingReply>();
   receiver = {&peer, transfer, now_ns};
   call.attempts.missing_ns = 0;
-  const bool may_be_held = call.options.is_ordered && callee_of(peer).queue.keeps_order();
-  if (call.wants_reply() || call.upload || may_be_held) {
+  if (call.wants_reply() || call.upload || RecordSender::hold(call)) {
     update(call, now_ns);
     if (call.upload) send_chunks(call, now_ns);
     return;
@@ -330,8 +323,7 @@ void Calls::advance(std::uint64_t now_ns) {
 
 void Calls::handle_timer(Call& call, std::uint64_t now_ns) {
   if (auto* sending = call.as<Sending>()) sending->heard_ns = sending->message->acknowledged_ns();
-  if (is_held_record(call) && call.receiver()->transfer > first_awaited_transfer(*call.peer()))
-    call.receiver()->heard_ns = call.peer()->heard_ns();
+  RecordSender::refresh(call);
   const auto cause = timers_.overdue(call, now_ns);
   if (!cause) return update(call, now_ns);
   switch (*cause) {

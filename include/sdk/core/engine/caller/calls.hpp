@@ -12,6 +12,7 @@
 #include "sdk/core/engine/caller/call_timers.hpp"
 #include "sdk/core/engine/caller/lookahead.hpp"
 #include "sdk/core/engine/caller/offer_sender.hpp"
+#include "sdk/core/engine/caller/record_sender.hpp"
 #include "sdk/core/engine/common/slots.hpp"
 
 namespace sluice::agentlib {
@@ -76,6 +77,13 @@ class Calls {
   // goes to mark_delivered(), and a one-way message may continue its run. A chunk makes room for
   // the stream's writer.
   void handle_arrived(Peer& peer, const Outgoing& message, FrameView ack, std::uint64_t now_ns);
+
+  // Call this after each frame. Ends the calls of the records that the peer has released.
+  void confirm_released(Peer& peer) {
+    RecordSender::confirm_released(
+        peer, [this](Call& call) { succeed(SLUICE_EVENT_DELIVERED, call, nullptr); });
+  }
+  RecordSender& records() noexcept { return records_; }
 
   // Starts a new attempt, and drops the state of the current one.
   void restart(Call& call, std::uint64_t now_ns);
@@ -207,6 +215,7 @@ class Calls {
   CallStatistics& statistics_;
   OfferSender& offers_;
   CallTimers timers_{inputs_, transport_.interruptions()};
+  RecordSender records_{inputs_, transport_};
   Slots<Call> calls_;
   Runs runs_;  // the permissions to send to a replica without an offer
   Lookahead lookahead_;

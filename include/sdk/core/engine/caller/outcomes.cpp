@@ -4,8 +4,6 @@
 #include <vector>
 
 #include "sdk/core/engine/caller/calls.hpp"
-#include "sdk/core/engine/caller/held_records.hpp"
-
 namespace sluice::agentlib {
 
 void Calls::succeed(sluice_event_kind kind, Call& call, MessagePtr message) {
@@ -15,11 +13,10 @@ void Calls::succeed(sluice_event_kind kind, Call& call, MessagePtr message) {
 
 void Calls::fail(Call& call, Failure failure, std::uint64_t now_ns) {
   if (call.is_lookahead) return end_lookahead(call, nullptr, now_ns);
-  // The receiver has the message, and releases it without this agent's help.
-  if (is_held_record(call)) return succeed(SLUICE_EVENT_DELIVERED, call, nullptr);
-  // Later ordered messages would wait for this one, even at a restarted receiver.
-  const bool needs_cancel = call.options.is_ordered || (failure.reason != SLUICE_REFUSED &&
-                                                        failure.reason != SLUICE_RESTARTED);
+  if (RecordSender::is_held(call)) return succeed(SLUICE_EVENT_DELIVERED, call, nullptr);
+  const bool needs_cancel =
+      RecordSender::needs_cancel(call) ||
+      (failure.reason != SLUICE_REFUSED && failure.reason != SLUICE_RESTARTED);
   needs_cancel ? send_cancel(call) : skip_transfer(call);
   if (call.attempts.may_have_run && failure.delivered == SLUICE_NOT_DELIVERED) {
     failure.delivered = SLUICE_MAYBE_DELIVERED;
@@ -108,10 +105,7 @@ void Calls::skip_transfer(const Call& call) {
   if (sending == nullptr || sending->message == nullptr) return;
   // A message can have its number long before its first fragment is sent.
   const std::uint64_t transfer = sending->message->transfer;
-  if (transfer == 0) return;
-  Peer& peer = *sending->peer;
-  delays_records(peer, transfer) ? transport_.send_cancel(peer, transfer)
-                                 : note_gap(peer, transfer);
+  if (transfer != 0) records_.skip(*sending->peer, transfer);
 }
 
 void Calls::detach(Call& call) {

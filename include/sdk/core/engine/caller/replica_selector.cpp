@@ -177,8 +177,8 @@ void ReplicaSelector::wait_for_slot(Call& call, const Peer& occupied, std::uint6
 }
 
 void ReplicaSelector::end_first_contact(Peer& peer, std::uint64_t now_ns) {
+  if (!calls_.records().end_waiting(peer, now_ns)) return;
   callee_of(peer).has_first_calls = false;
-  callee_of(peer).has_first_records = false;
   std::vector<Call*> calls = offers_.offered_to(peer.id());
   std::erase_if(calls, [](const Call* call) { return call->first_contact() == 0; });
   std::ranges::sort(calls, {}, &Call::first_contact);

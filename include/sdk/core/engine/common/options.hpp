@@ -63,7 +63,10 @@ struct EngineOptions {
   // bytes of its replica_id() in accept frames, so that the client gets a broadcast only once.
   // Other agents have 0.
   std::uint32_t replica_tag = 0;
-  // The Driver sets this envelope option for a stand-in's plaintext records.
+  // The instance of the same service that this agent stands in for, if its name does not say that.
+  std::string stands_in_for = {};
+  // The Driver sets these for a stand-in; see stand_in_option.hpp.
+  std::vector<std::byte> introduction = {};
   std::vector<std::byte> stand_in_option = {};
   // The program understands SLUICE_EVENT_WARNING.
   bool warns = false;

@@ -234,7 +234,7 @@ bool Gatekeeper::is_for_any_member(const Peer& peer, const Envelope& envelope) c
 bool Gatekeeper::is_closed_to(const Peer& peer, MessageView frame) const {
   if (!drain_.is_draining()) return drain_.has_successor && is_request(frame);
   return drain_.is_drained || is_request(frame) ||
-         frame.transfer() >= requester_of(peer).early.last;
+         !requester_of(peer).records.awaits(frame.transfer());
 }
 
 bool Gatekeeper::ignores_broadcast(const Envelope& envelope, MessageView frame,

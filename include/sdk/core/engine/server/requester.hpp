@@ -4,12 +4,11 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
-#include <utility>
 #include <vector>
 
 #include "sdk/core/engine/common/by_transfer.hpp"
 #include "sdk/core/engine/server/intake.hpp"
+#include "sdk/core/engine/server/received_records.hpp"
 #include "sdk/core/engine/server/request.hpp"
 #include "sdk/core/engine/server/request_policy.hpp"
 #include "sdk/core/engine/transport/peer.hpp"
@@ -43,25 +42,13 @@ struct Liveness {
   bool list_now = false;            // The list is sent in the peer's next turn.
 };
 
-// The RecordReceiver's queue of records that wait for earlier transfers of their publisher.
-struct EarlyRecords {
-  Fifo<std::pair<std::uint64_t, MessagePtr>> messages;  // in the order of their transfers
-  std::size_t records = 0;                              // Each record of a batch counts.
-  std::uint64_t bytes = 0;                              // the total size of `messages`
-  std::uint64_t next = 0;                               // All transfers before this one have ended.
-  std::uint64_t last = 0;         // the latest transfer of which a fragment was accepted
-  std::uint64_t due_ns = kNever;  // when the records are delivered despite the gaps
-  std::optional<Id> replica;      // the verified replica_id() of a stand-in without a channel
-  bool is_holder = false;         // RecordReceiver::holders_ lists the agent.
-};
-
 struct Requester final : PeerExtension {
   static constexpr Slot kSlot = kServer;
 
   ByTransfer<Request> requests;  // the agent's open requests, by transfer number
   AdmissionHistory history;
   Liveness liveness;
-  EarlyRecords early;
+  ReceivedRecords records;
   ReadAhead read_ahead;  // for its streamed requests
 };
 

@@ -41,13 +41,12 @@ class ServerSide {
   static std::uint64_t next_ns(const Peer& peer) {
     const Requester& requester = requester_of(peer);
     return std::min(std::min(requester.liveness.list_due_ns, requester.liveness.check_ns),
-                    requester.early.due_ns);
+                    requester.records.next_ns());
   }
   // Delivers the records of the peer's previous process, and forgets that process's numbers.
   void note_restart(Peer& peer) {
-    records_.deliver_all(peer);
+    records_.handle_restart(peer);
     Requester& requester = requester_of(peer);
-    requester.early = {};
     requester.history.refused_offers = {};
     requester.history.refused_until_ns = 0;
   }

@@ -110,8 +110,7 @@ bool Shutdown::has_traffic(std::uint64_t now_ns) const {
 
 bool Shutdown::is_receiving(const Peer& peer, std::uint64_t now_ns) {
   constexpr std::uint64_t kPausedNs = 2 * kNsPerSecond;
-  if (!requester_of(peer).early.messages.empty() && now_ns < peer.heard_ns() + kPausedNs)
-    return true;
+  if (requester_of(peer).records.has_held() && now_ns < peer.heard_ns() + kPausedNs) return true;
   return std::ranges::any_of(peer.incoming().partial(), [&](const Incoming& one) {
     return !one.is_reply && now_ns < one.last_ns + kPausedNs;
   });

@@ -5,13 +5,7 @@ namespace sluice::agentlib {
 void Refusals::refuse(const Id& to, FrameView frame, RefuseReason reason, Counter counter,
                       std::uint16_t type) {
   tally_.count(counter);
-  if (is_full()) return;
-  push({.to = to,
-        .transfer = frame.transfer(),
-        .heard = static_cast<std::uint32_t>(frame.incarnation()),
-        .packet = frame.packet(),
-        .reason = reason,
-        .type = type});
+  if (!is_full()) push(refusal_of(to, frame, reason, type));
 }
 
 void Refusals::refuse(const Id& to, FrameView frame, RefuseReason reason) {
@@ -21,12 +15,9 @@ void Refusals::refuse(const Id& to, FrameView frame, RefuseReason reason) {
 
 void Refusals::supersede(const Id& to, FrameView frame, std::uint64_t later_incarnation) {
   tally_.count(Counter::kRefusedOther);
-  if (is_full()) return;
-  push({.to = to,
-        .transfer = later_incarnation,
-        .heard = static_cast<std::uint32_t>(frame.incarnation()),
-        .packet = frame.packet(),
-        .reason = RefuseReason::kSuperseded});
+  Refusal refusal = refusal_of(to, frame, RefuseReason::kSuperseded);
+  refusal.transfer = later_incarnation;
+  if (!is_full()) push(refusal);
 }
 
 void Refusals::deny(const Id& to, FrameView frame, std::uint16_t why) {

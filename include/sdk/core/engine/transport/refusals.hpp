@@ -22,6 +22,16 @@ struct Refusal {
   std::uint16_t type = 0;  // a busy_type or a denied_type
 };
 
+inline Refusal refusal_of(const Id& to, FrameView frame, RefuseReason reason,
+                          std::uint16_t type = 0) noexcept {
+  return {.to = to,
+          .transfer = frame.transfer(),
+          .heard = static_cast<std::uint32_t>(frame.incarnation()),
+          .packet = frame.packet(),
+          .reason = reason,
+          .type = type};
+}
+
 class Refusals {
  public:
   explicit Refusals(Counters& tally) : tally_(tally) {}
