@@ -6,7 +6,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <utility>
 
 #include "sluice/wire/frame.hpp"
@@ -40,11 +39,10 @@ class FrameView {
   // Returns the number of the payload key, or 0.
   std::uint16_t payload_key() const noexcept { return raw().key.get(); }
 
-  // Returns the sender's agent_feature word, if this frame states it.
-  std::optional<std::uint32_t> features() const noexcept {
-    if (!knows_receiver()) return static_cast<std::uint32_t>(raw().map.get());
-    if (is_ack_or_accept()) return raw().extra.get();
-    return std::nullopt;
+  bool states_features() const noexcept { return !knows_receiver() || is_ack_or_accept(); }
+  // Returns the sender's agent_feature word, if states_features() is true.
+  std::uint32_t features() const noexcept {
+    return knows_receiver() ? raw().extra.get() : static_cast<std::uint32_t>(raw().map.get());
   }
   // Returns whether the receiver may send its next one-way message without an offer.
   bool allows_run() const noexcept { return is_ack_or_accept() && has(frame_flag::kAgain); }
@@ -77,7 +75,7 @@ class MessageView : public FrameView {
   bool is_direct() const noexcept { return (transfer() & kCallTransfer) != 0; }
   bool wants_reply() const noexcept { return has(frame_flag::kAnswerWanted); }
   // Returns whether this is the first chunk of a stream.
-  bool starts_stream() const noexcept { return stream_flags() == frame_flag::kMore; }
+  bool starts_stream() const noexcept { return has(frame_flag::kMore) && !has_records(); }
   // Returns whether the message has ordered records; see RecordsView.
   bool has_records() const noexcept { return raw().flags == frame_flag::kRecords; }
 
@@ -86,12 +84,6 @@ class MessageView : public FrameView {
   std::uint32_t age_ms() const noexcept { return raw().next.get() - 1; }
   // Returns the age rounded up, or 0 if it is unknown.
   std::uint32_t max_age_ms() const noexcept { return raw().next.get(); }
-
- protected:
-  // Records have both of these flags, and are no stream.
-  unsigned stream_flags() const noexcept {
-    return raw().flags & unsigned{frame_flag::kMore | frame_flag::kPart};
-  }
 };
 
 class OfferView : public MessageView {
@@ -119,9 +111,11 @@ class FragmentView : public MessageView {
   std::uint32_t offset() const noexcept { return raw().offset.get(); }
   bool is_reply() const noexcept { return has(frame_flag::kReply); }
   // Returns whether this is a chunk of a reply, or a chunk of a request after the first one.
-  bool is_chunk() const noexcept { return stream_flags() == frame_flag::kPart; }
+  bool is_chunk() const noexcept { return has(frame_flag::kPart) && !has_records(); }
   // Returns whether this is a whole message or a first chunk, and not a reply.
-  bool starts_transfer() const noexcept { return !is_reply() && !is_chunk(); }
+  bool starts_transfer() const noexcept {
+    return !has(frame_flag::kReply | frame_flag::kPart) || has_records();
+  }
   bool is_post() const noexcept { return has(frame_flag::kPost); }
   // A request asks whether the next one may skip its offer, and a reply allows that.
   bool continues_run() const noexcept { return has(frame_flag::kAgain); }

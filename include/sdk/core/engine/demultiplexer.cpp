@@ -130,12 +130,13 @@ void Demultiplexer::handle_fragment(Peer& peer, const Received& in, FragmentView
 void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
   const auto header = load<Frame>(in.payload.data());
   const FrameView frame(header);
+  const FrameKind kind = frame.kind();
   Peer* peer = identify_sender(in, frame, now_ns);
   if (peer == nullptr) return;
   transport_.handle_features(*peer, frame);
   if (frame.is_addressed_to(inputs_.options.incarnation))
     handle_acknowledgement(*peer, in, frame, now_ns);
-  switch (frame.kind()) {
+  switch (kind) {
     case FrameKind::kPiece:
       handle_fragment(*peer, in, FragmentView(frame), now_ns);
       break;

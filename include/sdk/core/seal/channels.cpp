@@ -11,9 +11,8 @@ namespace {
 
 // Whether its sender has the feature; nullopt if this frame does not tell.
 std::optional<bool> shows(FrameView frame, std::uint32_t feature) noexcept {
-  const auto features = frame.features();
-  if (!features) return std::nullopt;
-  return (*features & feature) != 0;
+  if (!frame.states_features()) return std::nullopt;
+  return (frame.features() & feature) != 0;
 }
 
 bool begins_message(FrameView frame) noexcept {
@@ -246,7 +245,7 @@ void Channels::pass_offer(Datagram::Head head, const Channel& channel, std::uint
   constexpr std::uint32_t kJumbo = 0xffU << agent_feature::kJumboShift;
   OfferWriter offer(head.frame);
   offer.set_packet(0);
-  offer.set_unaddressed_features(channel.features | (head.view().features().value_or(0) & kJumbo));
+  offer.set_unaddressed_features(channel.features | (head.view().features() & kJumbo));
   engine_.take_judged({head.envelope, bytes_of_frame(head), channel.caller.get()}, now_ns);
 }
 

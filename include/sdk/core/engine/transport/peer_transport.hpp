@@ -74,8 +74,8 @@ class PeerTransport {
                      std::uint64_t now_ns);
   // Reads the features that a frame states, or asks for them if they are needed.
   void handle_features(Peer& peer, FrameView frame) const noexcept {
-    if (const auto features = frame.features()) {
-      peer.handle_features(*features);
+    if (frame.states_features()) {
+      peer.handle_features(frame.features());
     } else if (!peer.knows_features() && inputs_.options.compresses &&
                frame.kind() == FrameKind::kPiece) {
       peer.request_probe();  // A quick reply has replaced the acknowledgement with the features.
