@@ -146,7 +146,6 @@ class AckView : public FrameView {
  public:
   explicit AckView(FrameView frame) noexcept : FrameView(frame) {}
 
-  std::uint64_t transfer() const = delete;
   // Returns the bytes that may be in transit beyond the credit, or 0 for fixed windows.
   std::uint64_t allowance_bytes() const noexcept { return raw().transfer.get(); }
   // Returns the low bits of the number of datagrams that the sender's socket has dropped.

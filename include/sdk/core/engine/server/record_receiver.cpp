@@ -110,7 +110,7 @@ RecordReceiver::Program RecordReceiver::program_of(Peer& peer, const Received& i
   if (in.caller != nullptr) {
     if (!std::exchange(state.is_replica_authenticated_, true))
       state.replica_ = replica_id(peer.id(), in.caller->name);
-    return {*state.replica_, static_cast<std::uint16_t>(in.caller->tenant)};
+    return {state.replica_.value_or(peer.id()), static_cast<std::uint16_t>(in.caller->tenant)};
   }
   if (!state.replica_ && in.header.size() > kEnvelopeBytes)
     state.replica_ = find_replica_id(in.header, peer.id());
