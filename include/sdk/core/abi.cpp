@@ -48,8 +48,7 @@ Result<Identity> identity_of(const sluice_options& options) {
 
 CoreOptions core_options(const sluice_options& given) {
   CoreOptions options;
-  if (given.max_memory != 0)
-    options.engine.max_memory = options.max_copied_bytes = given.max_memory;
+  if (given.max_memory != 0) options.engine.max_memory = given.max_memory;
   if (given.max_waiting != 0) options.engine.max_waiting = given.max_waiting;
   if (given.accept_timeout_ms != 0) {
     options.engine.accept_timeout_ns = given.accept_timeout_ms * kNsPerMs;
@@ -217,6 +216,10 @@ void sluice_drain(sluice_agent* agent) {
   if (agent != nullptr && agent->core->is_usable()) agent->core->drain();
 }
 
+void sluice_limit_copies(sluice_agent* agent, uint64_t bytes) {
+  if (agent != nullptr && agent->core->is_usable()) agent->core->limit_copies(bytes);
+}
+
 int sluice_check(sluice_agent* agent, sluice_error* error) {
   if (agent != nullptr && !agent->core->is_of_parent()) return 0;
   return guarded(error, kFailed, [&] { return is_usable(agent, error) ? 0 : kFailed; });
@@ -344,8 +347,8 @@ uint64_t sluice_submit(sluice_agent* agent, const sluice_call* given, sluice_err
     tell(error, {.reason = SLUICE_BUSY,
                  .delivered = SLUICE_NOT_DELIVERED,
                  .retryable = true,
-                 .text = "this agent's open calls fill its max_memory; wait until some have ended, "
-                         "or raise the limit"});
+                 .text = "this agent's open calls have reached the limit of sluice_limit_copies(); "
+                         "wait until some have ended"});
     return 0;
   });
 }

@@ -32,16 +32,15 @@ std::uint32_t Core::forks() noexcept {
   return fork_count.load(std::memory_order_relaxed);
 }
 
-Core::Core(Identity identity, RouterFinder finder, Links links, const CoreOptions& options,
+Core::Core(Identity identity, RouterFinder finder, Links links, const EngineOptions& options,
            std::optional<Sealer> sealer)
     : id_(identity.id),
       // The compressed length of a payload reveals something about its content, so encrypted
       // payloads are not compressed.
       compress_from_(sealer ? 0 : identity.compress),
-      max_copied_bytes_(options.max_copied_bytes),
       finder_(std::move(finder)),
       links_(std::move(links)),
-      driver_(std::move(identity), options.engine, std::move(sealer), links_),
+      driver_(std::move(identity), options, std::move(sealer), links_),
       wake_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       release_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
   engine_.access().guard_aliases();
@@ -75,7 +74,7 @@ Result<std::shared_ptr<Core>> Core::open(Identity identity, CoreOptions options)
   }
   engine.socket_bytes = links.buffer_bytes(router);
   std::shared_ptr<Core> core(new Core(std::move(identity), std::move(*finder), std::move(links),
-                                      options, std::move(sealer)));
+                                      engine, std::move(sealer)));
   if (auto ok = core->start(deadline_ns); !ok) {
     core->close();
     return std::unexpected(ok.error());
@@ -253,6 +252,11 @@ Payload Core::reply_payload(Message& request, Bytes bytes) {
                        bytes.data() >= request.bytes() &&
                        bytes.data() + bytes.size() <= request.bytes() + request.size;
   return is_most ? Payload::lend(request, bytes) : Payload::copy(bytes);
+}
+
+void Core::limit_copies(std::uint64_t bytes) {
+  const std::lock_guard guard(mutex_);
+  max_copied_bytes_ = bytes;
 }
 
 std::uint64_t Core::submit(CallOptions&& options) {

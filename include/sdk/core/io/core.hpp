@@ -32,9 +32,6 @@ struct CoreOptions {
   EngineOptions engine;
   // How long open() may take to resolve host names and to register.
   std::uint64_t open_timeout_ns = 5 * kNsPerSecond;
-  // The limit for the payloads that submit() gets without SLUICE_BORROW, or 0 for none. They are
-  // not part of the engine's budget, where they would keep out the replies that end their calls.
-  std::uint64_t max_copied_bytes = 0;
 };
 
 class Core final : public RequestOwner, public std::enable_shared_from_this<Core> {
@@ -77,8 +74,11 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // These two call the Driver's functions under the lock. post() first sends a pending batch.
   std::optional<Failure> why_unregistered();
   Status post(const Target& to, Bytes payload, std::uint16_t type, const PostOptions& options);
+  // Limits the payloads that submit() gets without SLUICE_BORROW; 0 means no limit. They are not
+  // part of the engine's budget, where they would keep out the replies that end their calls.
+  void limit_copies(std::uint64_t bytes);
   // Starts a call and returns its id, without waiting. Compresses the payload if that is
-  // configured. Returns 0 if the payload does not fit into CoreOptions::max_copied_bytes.
+  // configured. Returns 0 if the payload exceeds the limit for copies.
   std::uint64_t submit(CallOptions&& options);
   // Submits the call and waits for its last event.
   Event run(CallOptions options);
@@ -204,7 +204,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Counts the forks that led to this process. This is faster than asking the kernel for the
   // process id.
   static std::uint32_t forks() noexcept;
-  Core(Identity identity, RouterFinder finder, Links links, const CoreOptions& options,
+  Core(Identity identity, RouterFinder finder, Links links, const EngineOptions& options,
        std::optional<Sealer> sealer);
   // Starts the library's thread, and waits for the first registration. Fails with the router's
   // refusal or a timeout.
@@ -331,7 +331,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   const std::uint32_t compress_from_;
   // The value of forks() in the process that opened the agent.
   const std::uint32_t born_ = forks();
-  const std::uint64_t max_copied_bytes_;
+  std::uint64_t max_copied_bytes_ = 0;
   std::uint64_t copied_bytes_ = 0;  // The calls in `driver_` refer to this.
   std::mutex mutex_;
   RouterFinder finder_;

@@ -100,15 +100,9 @@ TEST_F(LibraryServiceTest, AShutdownKeepsItsLimitAndEndsTheWaitsOfOtherThreads) 
   EXPECT_EQ(error.reason, SLUICE_CLOSED);
 }
 
-TEST_F(LibraryServiceTest, AnExplicitMemoryLimitRejectsCopiesUntilACallEnds) {
-  const std::string routers = router_.address();
-  sluice_options options{};
-  options.size = sizeof options;
-  options.name = "acme/test/batch/1";
-  options.tenant = 1;
-  options.routers = routers.c_str();
-  options.max_memory = 250'000;
-  sluice::Agent caller(options);
+TEST_F(LibraryServiceTest, ALimitRejectsCopiesUntilACallEnds) {
+  sluice::Agent caller = agent("acme/test/batch/1");
+  sluice_limit_copies(caller.get(), 250'000);
   sluice::Agent server = agent(kServer);
   server.serve("", [](const sluice::Message& message) { return std::string(message.text()); });
   const std::string document(100'000, 'x');
@@ -129,13 +123,21 @@ TEST_F(LibraryServiceTest, AnExplicitMemoryLimitRejectsCopiesUntilACallEnds) {
   EXPECT_EQ(third.get().text(), document);
 }
 
-TEST_F(LibraryServiceTest, TheDefaultMemoryLimitRejectsNoCall) {
-  const std::string document(SLUICE_MAX_MESSAGE_BYTES, 'x');
+TEST_F(LibraryServiceTest, MaxMemoryRejectsNoCall) {
+  const std::string routers = router_.address();
+  sluice_options options{};
+  options.size = sizeof options;
+  options.name = "acme/test/batch/1";
+  options.tenant = 1;
+  options.routers = routers.c_str();
+  options.max_memory = 250'000;
+  sluice::Agent caller(options);
+  const std::string document(100'000, 'x');
   router_.set_up(false);
   std::vector<sluice::Pending> calls;
   calls.reserve(17);
   for (int i = 0; i < 17; ++i)
-    EXPECT_NO_THROW(calls.push_back(asker_.async_request(kServer, document)));
+    EXPECT_NO_THROW(calls.push_back(caller.async_request(kServer, document)));
   calls.clear();
   router_.set_up(true);
 }
