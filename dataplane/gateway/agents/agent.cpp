@@ -45,7 +45,8 @@ agentlib::Driver driver_for(const Account& account, const BindOptions& options,
       .socket_bytes = 512 << 10,  // a twelfth of the ring that all agents share
       .hands_out_parts = true,
       .epoch_ns = pool.clock().epoch_ns() - pool.clock().now_ns(),
-      .secret = SipKey::of(random_bytes<16>())};
+      .secret = SipKey::of(random_bytes<16>()),
+      .stands_in_for = options.stands_in_for};
   return {std::move(identity), engine, std::nullopt, network};
 }
 

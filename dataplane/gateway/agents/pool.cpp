@@ -168,6 +168,8 @@ std::expected<std::unique_ptr<AgentBinding>, Failure> AgentPool::bind(std::strin
   if (!account) return std::unexpected(std::move(account.error()));
   // The name says who the user is, so a client can only come back to one of its own.
   if (options.token && !options.token->owns(options.instance)) options.instance.clear();
+  if (!options.instance.empty() || (options.token && !options.token->owns(options.stands_in_for)))
+    options.stands_in_for.clear();
   if (!options.instance.empty()) {
     const auto ok = check_agent_name((*account)->pass.claims.service + '/' + options.instance);
     if (!ok) return std::unexpected(refused(Refusal::kInvalid, ok.error().message()));

@@ -150,6 +150,8 @@ struct BindOptions {
   AgentOwner* own_agent = nullptr;
   // This is the last part of an own agent's name. If it is empty, the gateway chooses one.
   std::string instance = {};
+  // The instance that a stand-in replaces. Subscribers are told if the gateway chooses the name.
+  std::string stands_in_for = {};
   // A signed-in user has a token, and is bound with the users' pass.
   std::shared_ptr<const Token> token = nullptr;
   bool takes_over = false;  // The client still has another connection.

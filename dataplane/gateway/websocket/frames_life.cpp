@@ -65,9 +65,9 @@ void FrameClient::take_hello(const ClientFrame& frame) {
   constexpr std::uint32_t kUsualParallel = 1000;
   const Json name = frame.json["instance"];
   const auto pass = frame.json["pass"].text();
-  const auto instance = name && !name.is_null()
-                            ? name.text()
-                            : stand_in_instance(frame.json["stands_in_for"].text().value_or(""));
+  const std::string replaced =
+      frame.json["stands_in_for"].text().value_or("").substr(0, kMaxNameBytes);
+  const auto instance = name && !name.is_null() ? name.text() : stand_in_instance(replaced);
   const auto parallel = number_up_to(frame.json["parallel"], UINT32_MAX);
   if (!pass) return on_end(refused(Refusal::kNoPass, "the hello frame has no pass (credential)"));
   if (!instance || !parallel)
@@ -88,6 +88,7 @@ void FrameClient::take_hello(const ClientFrame& frame) {
                           {.from = from_,
                            .own_agent = this,
                            .instance = *instance,
+                           .stands_in_for = replaced.substr(replaced.rfind('/') + 1),
                            .takes_over = frame.json["takes_over"].is_true()});
 }
 
