@@ -130,6 +130,8 @@ define("frame.time_left_ms", "uint32", "Time left in ms")
 define("frame.part", "uint32", "Number of the part")
 define("frame.understands", "uint32", "Understands compressed messages (1), messages in parts (2)")
 define("frame.working", "uint64", "Working on transfer")
+define("frame.ack_delay_us", "uint32", "Allowed delay of acknowledgements (us)")
+define("frame.share", "uint32", "Share of the link (bytes per round trip)")
 define("frame.seal_start", "bytes", "Encrypted: random bytes of the sender's start")
 define("frame.seal_counter", "uint64", "Encrypted: counter")
 define("frame.seal_tag", "bytes", "Encrypted: tag")
@@ -408,6 +410,9 @@ local function show_frame(tvb, at, size, envelope_flags, option, pinfo, parent, 
     return text
   elseif sealed then
     show_sealed(tvb, at, size, tree)
+  elseif kind == ACKNOWLEDGEMENT and size >= 8 then
+    tree:add(fields["frame.ack_delay_us"], tvb(at, 4))
+    tree:add(fields["frame.share"], tvb(at + 4, 4))
   elseif kind == AT_WORK then
     for i = at, at + size - 8, 8 do tree:add(fields["frame.working"], tvb(i, 8)) end
     if size % 8 ~= 0 then tree:add_proto_expert_info(malformed, "The list of transfers ends within a number") end

@@ -171,6 +171,16 @@ static_assert(offsetof(Frame, offset) == agent_frame::kOffset);
 static_assert(offsetof(Frame, size) == agent_frame::kWhole && offsetof(Frame, extra) == 48);
 static_assert(offsetof(Frame, credit) == 52 && offsetof(Frame, key) == agent_frame::kKey);
 
+// The payload of an acknowledgement, which is omitted if both fields are 0. Earlier releases ignore
+// it. Later ones may append fields.
+struct AckHints {
+  // For how long the receiver of this frame may delay its acknowledgements of bulk data.
+  Big32 max_ack_delay_us;
+  // The bytes that it may send in a round trip, because the sender's link is congested. 0: any.
+  Big32 share_bytes;
+};
+static_assert(sizeof(AckHints) == 8 && alignof(AckHints) == 1);
+
 inline constexpr std::uint64_t kCallTransfer = std::uint64_t{1} << 63;  // see Frame::transfer
 
 }  // namespace sluice

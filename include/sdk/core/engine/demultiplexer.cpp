@@ -97,7 +97,10 @@ FirstFrameRules Demultiplexer::rules_for(const Envelope& envelope, FrameView fra
                                                                          std::uint64_t now_ns) {
   if (frame.kind() == FrameKind::kAck) {
     RecordSender::handle_acknowledgement(peer, AckView(frame));
-    peer.handle_limits(AckView(frame), now_ns);
+    const Bytes hints = in.payload.subspan(sizeof(Frame));
+    peer.handle_limits(AckView(frame),
+                       hints.size() < sizeof(AckHints) ? AckHints{} : load<AckHints>(hints.data()),
+                       now_ns);
   }
   PeerTransport::handle_acknowledgement(peer, in.envelope, frame, now_ns, arrived_);
   for (const auto& message : arrived_) {
@@ -134,6 +137,7 @@ void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
   Peer* peer = identify_sender(in, frame, now_ns);
   if (peer == nullptr) return;
   transport_.handle_features(*peer, frame);
+  transport_.peers().note_packet(*peer, frame, in.payload.size(), now_ns);
   if (frame.is_addressed_to(inputs_.options.incarnation))
     handle_acknowledgement(*peer, in, frame, now_ns);
   switch (kind) {

@@ -109,6 +109,41 @@ TEST_F(LongPath, OverflowsOfTheReceiversSocketAreNotCongestion) {
   EXPECT_LT(transfer_ms(5'000'000), 150U);
 }
 
+TEST(SocketOverflowsTest, EachDropExplainsOneLossOrOneJoinedBurst) {
+  SocketOverflows overflows;
+  overflows.report(2, kNsPerMs, 100);
+  EXPECT_FALSE(overflows.explain(20, 1400, 100)) << "it was sent after the report";
+  EXPECT_TRUE(overflows.explain(1, 1400, 10));
+  EXPECT_TRUE(overflows.explain(2, 1400, 10));
+  EXPECT_TRUE(overflows.explain(3, 1400, 11));
+  EXPECT_FALSE(overflows.explain(5, 1400, 11));
+  overflows.report(5, kNsPerMs, 200);
+  overflows.report(1, kNsPerMs, kNsPerSecond);
+  EXPECT_TRUE(overflows.explain(7, 1400, 300));
+  EXPECT_FALSE(overflows.explain(9, 1400, 300)) << "the earlier drops were of other senders";
+}
+
+TEST(CongestionWindowTest, ACollapseForgetsTheOldPlateau) {
+  CongestionWindow window;
+  window.grow(1'000'000, kNsPerSecond);
+  window.shrink(window.bytes());
+  const std::uint32_t threshold = window.bytes();
+  window.collapse();
+  window.grow(threshold - window.bytes(), kNsPerSecond);
+  window.grow(threshold, kNsPerSecond);
+  EXPECT_LT(window.bytes(), threshold + (2 * Path::kPiece));
+}
+
+TEST(PathSizeTest, AFewLossesDoNotBlameTheMtu) {
+  PathSize size;
+  for (std::uint64_t ns = 10; ns < 16; ++ns) {
+    EXPECT_EQ(size.blocked(5), 0U);
+    size.lost(std::min(size.most(ns), 1472U), ns);
+    size.narrow(false, ns);
+  }
+  EXPECT_EQ(size.blocked(5), PathSize::kNarrow);
+}
+
 TEST(PathCapacityTest, TheSendersOwnQueueDoesNotMakeAPathLong) {
   PathCapacity capacity;
   std::uint64_t now_ns = kNsPerSecond;

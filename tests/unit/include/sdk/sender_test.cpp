@@ -57,6 +57,20 @@ TEST(Sender, ALateRefusalDoesNotSendAMessageToYetAnotherProgram) {
   EXPECT_EQ(first->message->proof_due_ns, kDoubtNs);
 }
 
+TEST(Sender, AFollowerCostsOnlyItsFrameAndIgnoresTheWindow) {
+  Sender sender(1, 1);
+  for (int i = 0; i < 250; ++i)
+    sender.add(std::make_unique<Outgoing>());
+  std::uint32_t datagrams = 0;
+  for (; const auto first = sender.next(1400, 1); ++datagrams) {
+    for (int i = 0; i < 19; ++i) {
+      ASSERT_TRUE(sender.has_follower(*first, 0, 1400, 1));
+      ASSERT_TRUE(sender.next(1400, 1, true));
+    }
+  }
+  EXPECT_EQ(datagrams, 1 + (CongestionWindow::kInitialBytes / (120 + (19 * sizeof(Frame)))));
+}
+
 class SendOrder : public testing::Test {
  protected:
   // Adds a message whose pieces have one byte each. With `stream`, it is a chunk of that reply.

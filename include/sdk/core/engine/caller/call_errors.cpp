@@ -154,7 +154,10 @@ std::string CallErrors::cause_of(const Call& call) const {
   if (const Offer* offer = call.offer(); offer != nullptr && offer->problem.text != nullptr)
     return offer->problem.text;
   const bool is_sent = call.is<AwaitingReply>() && !call.upload;
-  std::uint32_t too_long = call.peer() == nullptr ? 0 : call.peer()->sender().size().blocked();
+  const bool was_overloaded = transport_.peers().overloaded_ns() > call.attempts.first_ns;
+  std::uint32_t too_long = call.peer() == nullptr || was_overloaded
+                               ? 0
+                               : call.peer()->sender().size().blocked(call.attempts.first_ns);
   if (call.attempts.notice == NoticeReason::kTooBig && transport_.size_limit().is_exhausted()) {
     too_long = PathSize::kLeast;  // The latest notice may be about the remainder of a fragment.
   }
@@ -165,6 +168,7 @@ std::string CallErrors::cause_of(const Call& call) const {
   if (interruptions.limited_ns >= call.attempts.started_ns) {
     return "the router drops messages that exceed the rate limit of the tenant or of a rule";
   }
+  if (was_overloaded) return "the traffic with many agents has overloaded the network";
   if (is_sent || call.attempts.notice == NoticeReason::kNone ||
       call.attempts.notice == NoticeReason::kTooBig) {
     return {};

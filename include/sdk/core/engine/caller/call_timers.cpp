@@ -16,7 +16,11 @@ std::uint64_t CallTimers::extended_ns(const Call& call, std::uint64_t from_ns,
       sending != nullptr && sending->message->is_waiting_for_turn() && !call.attempts.was_busy;
   const std::uint64_t turn_ns =
       is_behind ? sending->peer->sender().progress_ns() : call.attempts.queued_ns;
-  return std::max({from_ns, held_ns, turn_ns, interruptions_.resumed_ns}) + wait_ns;
+  const Peer* peer = call.attempts.was_busy ? nullptr : call.peer();
+  const std::uint64_t delayed_ns =
+      peer == nullptr ? 0
+                      : std::min(transport_.delayed_ns(*peer), from_ns + limits::kMaxExtensionNs);
+  return std::max({from_ns, held_ns, turn_ns, delayed_ns, interruptions_.resumed_ns}) + wait_ns;
 }
 
 std::uint64_t CallTimers::accept_ns(const Call& call) const noexcept {
@@ -63,16 +67,22 @@ std::uint64_t CallTimers::missing_until_ns(const Call& call) const noexcept {
         std::max(until_ns, now_ns + 100 * kNsPerMs));
   }
   if (const Receiver* receiver = call.receiver(); receiver != nullptr && receiver->heard_ns != 0) {
-    add(Deadline::kLostContact, extended_ns(call, receiver->heard_ns, call.silence_ns()));
+    const std::uint64_t lost_ns = extended_ns(call, receiver->heard_ns, call.silence_ns());
+    add(Deadline::kLostContact, lost_ns);
     const std::uint64_t probe_ns = receiver->heard_ns + limits::kProbeAfterNs;
-    add(Deadline::kProbe, probe_ns,
-        now_ns < probe_ns ? probe_ns : now_ns + limits::kProbeAfterNs / 2);
+    const std::uint64_t gap_ns = lost_ns <= now_ns + limits::kProbeAfterNs
+                                     ? limits::kLastProbesGapNs
+                                     : limits::kProbeAfterNs / 2;
+    add(Deadline::kProbe, probe_ns, now_ns < probe_ns ? probe_ns : now_ns + gap_ns);
   } else if (call.is<Resolving>()) {
     add(Deadline::kNotAccepted, call.attempts.started_ns + inputs_.options.accept_timeout_ns);
   } else if (!call.is<FanOut>() && !call.is<Buffering>()) {
     add(Deadline::kNotAccepted, accept_ns(call));
-    if (const auto* sending = call.as<Sending>())
+    if (const auto* sending = call.as<Sending>()) {
       add(Deadline::kReconsider, sending->reconsider_ns);
+      // The receiver's silence counts from its first acknowledgement, which only a timer notices.
+      add(Deadline::kProbe, kNever, now_ns + limits::kProbeAfterNs);
+    }
   }
   if (const Offer* offer = call.offer()) add(Deadline::kRepeatOffer, offer->due_ns);
   return next;

@@ -33,8 +33,8 @@ struct Deadline {
 
 class CallTimers {
  public:
-  CallTimers(const EngineInputs& inputs, const Interruptions& interruptions) noexcept
-      : inputs_(inputs), interruptions_(interruptions) {}
+  CallTimers(const EngineInputs& inputs, const PeerTransport& transport) noexcept
+      : inputs_(inputs), transport_(transport), interruptions_(transport.interruptions()) {}
 
   // Sets the call's timer to the next deadline of its current state.
   void set(Call& call, std::uint64_t now_ns);
@@ -50,7 +50,8 @@ class CallTimers {
   Deadline next_deadline(const Call& call, std::uint64_t now_ns) const noexcept;
   // Returns `from_ns + wait_ns`, or a later time if the receiver could not answer. The wait starts
   // again after a rate limit, after a suspension of this process, while the message waits behind
-  // others and, for a call with a deadline, after a router outage.
+  // others, while the network delays a living peer and, for a call with a deadline, after a router
+  // outage.
   std::uint64_t extended_ns(const Call& call, std::uint64_t from_ns,
                             std::uint64_t wait_ns) const noexcept;
   // Return when a call fails that no agent accepts, or whose receiver routers report as missing.
@@ -58,6 +59,7 @@ class CallTimers {
   std::uint64_t missing_until_ns(const Call& call) const noexcept;
 
   const EngineInputs& inputs_;
+  const PeerTransport& transport_;
   const Interruptions& interruptions_;
   Timers<Call> timers_;
 };

@@ -357,7 +357,7 @@ void Calls::handle_timer(Call& call, std::uint64_t now_ns) {
                                           std::to_string(call.silence_ns() / kNsPerSecond) + " s")},
                            now_ns);
     case Deadline::kProbe:
-      transport_.probe(call.peer()->id(), now_ns);
+      transport_.probe_silent(*call.peer(), now_ns);
       return update(call, now_ns);
   }
 }

@@ -214,7 +214,7 @@ class Calls {
   const CallErrors& errors_;
   CallStatistics& statistics_;
   OfferSender& offers_;
-  CallTimers timers_{inputs_, transport_.interruptions()};
+  CallTimers timers_{inputs_, transport_};
   RecordSender records_{inputs_, transport_};
   Slots<Call> calls_;
   Runs runs_;  // the permissions to send to a replica without an offer

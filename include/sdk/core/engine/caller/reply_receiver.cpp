@@ -54,10 +54,9 @@ void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, FragmentView
   }
   const std::uint32_t unread_parts = calls_.unread_chunks(*call);
   const bool is_next = part == reply->next_part && unread_parts == 0;
-  const std::uint32_t limit = PartsIn::max_ahead(frame);
   const bool has_room =
-      part - reply->next_part < limit &&
-      reply->takes_more(unread_parts, limit, callee_of(peer).read_ahead, now_ns) &&
+      part - reply->next_part < PartsIn::max_ahead(frame) &&
+      reply->takes_more(frame, unread_parts, memory_, callee_of(peer).read_ahead, now_ns) &&
       memory_.fits(frame.message_bytes(), is_next ? MemoryShare::kAwaited : MemoryShare::kReading);
   if (!has_room && !peer.incoming().has_begun(true, frame.transfer(), part)) {
     return transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy);
@@ -68,7 +67,11 @@ void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, FragmentView
   Assembled got = peer.incoming().add(in, frame, fits_memory, false, now_ns);
   if (got.refused != RefuseReason::kNone)
     return transport_.refusals().refuse(peer.id(), frame, got.refused);
-  peer.acks().add(frame, is_fragmented(in, frame) || frame.is_chunk(), now_ns);
+  if (is_fragmented(in, frame) || frame.is_chunk()) {
+    transport_.acknowledge(peer, in, frame, got.message && frame.is_last_chunk(), now_ns);
+  } else {
+    peer.acks().add(frame, false, now_ns);  // The next request will probably carry it.
+  }
   if (!got.message) return;
   if (call->options.to.capability) note_answer(*call, peer, frame, now_ns);
   handle_reply(*call, *reply, frame, std::move(got.message), now_ns);

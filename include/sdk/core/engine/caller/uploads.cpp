@@ -16,7 +16,7 @@ bool Calls::is_writable(const Call& call, std::uint32_t spare_chunks) const noex
   const ChunkWindow window =
       call.peer() != nullptr ? ChunkWindow::on(call.peer()->sender().path()) : ChunkWindow();
   return memory_.fits(1, MemoryShare::kWhole) &&
-         window.has_room(upload.parts_on_way + spare_chunks, upload.bytes_on_way);
+         window.has_room(upload.parts_on_way + spare_chunks, upload.bytes_on_way, memory_);
 }
 
 bool Calls::is_writable(std::uint64_t id) const noexcept {

@@ -29,9 +29,11 @@ struct ChunkWindow {
   static ChunkWindow on(const auto& path) noexcept {
     return {path.extra_messages(), path.extra_bytes()};
   }
-  bool has_room(std::uint32_t chunks, std::uint64_t bytes) const noexcept {
+  bool has_room(std::uint32_t chunks, std::uint64_t bytes,
+                const MemoryBudget& memory) const noexcept {
     return chunks < std::min(limits::kMaxChunksInFlight + extra_chunks, limits::kMaxScaledChunks) &&
-           bytes < limits::kMaxChunkBytesInFlight + extra_bytes;
+           bytes < limits::kMaxChunkBytesInFlight + extra_bytes &&
+           bytes <= memory.stream_limit(bytes);
   }
 };
 
@@ -74,12 +76,18 @@ struct PartsIn {
   // Whether there is room for a further part beside `unread` ones. After the limit was reached,
   // there is none until half of the parts are read: the other agent discovers free room only by
   // trying again.
-  bool takes_more(std::size_t unread, std::uint32_t ahead, ReadAhead& reader,
-                  std::uint64_t now_ns) noexcept {
-    const std::uint32_t limit =
-        reader.limit(next_part - std::min<std::size_t>(next_part, unread), ahead, now_ns);
-    is_full = unread >= limit || (is_full && unread > limit / 2);
-    return !is_full;
+  bool takes_more(FragmentView frame, std::size_t unread, const MemoryBudget& memory,
+                  ReadAhead& reader, std::uint64_t now_ns) noexcept {
+    const std::uint32_t limit = reader.limit(next_part - std::min<std::size_t>(next_part, unread),
+                                             max_ahead(frame), now_ns);
+    // The other chunks are assumed to have the size of this one.
+    const std::uint64_t size = frame.message_bytes();
+    const std::uint64_t max_bytes =
+        memory.stream_limit((std::max(unread, parts.size()) + early.size()) * size);
+    const unsigned shift = is_full ? 1 : 0;
+    is_full = unread >= limit || unread > limit >> shift || unread * size > max_bytes >> shift;
+    return !is_full &&
+           (!frame.is_chunk() || (frame.chunk_number() - next_part) * size <= max_bytes);
   }
   // Returns whether the chunk is not needed, because it has arrived or the stream has ended.
   bool has(std::uint32_t part) const {

@@ -14,12 +14,16 @@ namespace limits {
 inline constexpr std::uint64_t kMissingNs = 2 * kNsPerSecond;
 // A peer with open calls is probed after this much silence.
 inline constexpr std::uint64_t kProbeAfterNs = 2 * kNsPerSecond;
+// The probes are this far apart shortly before the peer counts as lost, so that loss alone does not
+// end its calls.
+inline constexpr std::uint64_t kLastProbesGapNs = 250 * kNsPerMs;
 // The default and the maximum silence after which a peer counts as lost.
 inline constexpr std::uint64_t kSilenceNs = 5 * kNsPerSecond;
 inline constexpr std::uint64_t kMaxSilenceNs = 3600 * kNsPerSecond;
 // Callers with a deadline continue after a router outage, so servers wait this long for them.
 inline constexpr std::uint64_t kOutageNs = 15 * kNsPerSecond;
-// A rate limit or an outage extends a timeout by at most this much, so that every call ends.
+// A rate limit, an outage or congestion extends a timeout by at most this much, so that every call
+// ends.
 inline constexpr std::uint64_t kMaxExtensionNs = 60 * kNsPerSecond;
 // The time that a cancellation is given to arrive.
 inline constexpr std::uint64_t kCancelNs = 100 * kNsPerMs;

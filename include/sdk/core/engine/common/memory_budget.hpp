@@ -40,6 +40,14 @@ class MemoryBudget {
     return used_ + extra + size <= std::max(limit_ / 8 * std::to_underlying(share), size) ||
            size > limit_;
   }
+  // Returns how many bytes a stream may hold, which holds `own_bytes` now. Any stream may pause and
+  // keep them. The limit halves with each twelfth of the budget that is in other use, so hundreds
+  // of paused streams leave room for the next one.
+  std::uint64_t stream_limit(std::uint64_t own_bytes) const noexcept {
+    const std::uint64_t others = used_ - std::min(used_, own_bytes);
+    if (others <= limit_ / 16) return limit_ / 4;
+    return limit_ / 4 >> std::min<std::uint64_t>(others / ((limit_ / 12) + 1), 63);
+  }
 
  private:
   const std::uint64_t& limit_;  // refers to EngineOptions::max_memory, which can change

@@ -71,7 +71,7 @@ ReplyOutcome Handlers::reply(std::uint64_t id, Payload& payload, std::uint32_t f
     return ReplyOutcome::kNobodyWaits;
   }
   const bool is_full = !ChunkWindow::on(request->peer->sender().path())
-                            .has_room(request->parts_on_way, request->bytes_on_way) ||
+                            .has_room(request->parts_on_way, request->bytes_on_way, memory_) ||
                        (request->parts_on_way != 0 && !memory_.fits(1, MemoryShare::kWhole));
   if (is_part && !is_last && is_full) {
     request->wants_room = (flags & SLUICE_DONT_WAIT) != 0;

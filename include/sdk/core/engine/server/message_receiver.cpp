@@ -44,8 +44,11 @@ MessagePtr MessageReceiver::assemble(Peer& peer, const Received& in, FragmentVie
     transport_.refusals().refuse(peer.id(), frame, got.refused);
     return nullptr;
   }
-  peer.acks().add(frame, is_fragmented(in, frame) || !frame.wants_reply() || frame.starts_stream(),
-                  now_ns);
+  if (is_fragmented(in, frame) || !frame.wants_reply() || frame.starts_stream()) {
+    transport_.acknowledge(peer, in, frame, got.message != nullptr, now_ns);
+  } else {
+    peer.acks().add(frame, false, now_ns);  // The reply will probably carry it.
+  }
   if (!got.message) return nullptr;
   peer.incoming().finish(transfer);
   if (confirm) peer.acks().add_accept(transfer);

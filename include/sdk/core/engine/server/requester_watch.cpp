@@ -1,13 +1,20 @@
 #include "sdk/core/engine/server/requester_watch.hpp"
 
 #include <algorithm>
+#include <memory>
 #include <span>
 #include <vector>
 
 namespace sluice::agentlib {
 namespace {
 constexpr std::uint64_t kListIntervalNs = kNsPerSecond;
+
+// Returns whether the message is a reply that its caller cannot see yet, although it is on its way.
+bool is_queued_reply(const std::unique_ptr<Outgoing>& message) noexcept {
+  return (message->flags & frame_flag::kReply) != 0 && message->is_waiting_for_turn();
 }
+
+}  // namespace
 
 void RequesterWatch::watch(Request& request, bool is_broadcast, std::uint64_t now_ns) {
   Liveness& liveness = requester_of(*request.peer).liveness;
@@ -24,7 +31,8 @@ void RequesterWatch::watch(Request& request, bool is_broadcast, std::uint64_t no
 
 void RequesterWatch::handle_probe(Peer& peer) {
   Requester& requester = requester_of(peer);
-  requester.liveness.list_now = !requester.requests.empty();
+  requester.liveness.list_now =
+      !requester.requests.empty() || std::ranges::any_of(peer.sender().messages(), is_queued_reply);
 }
 
 void RequesterWatch::advance(Peer& peer, std::uint64_t now_ns) {
@@ -108,6 +116,10 @@ void RequesterWatch::write_list(Peer& peer, Datagram& out, std::uint64_t now_ns)
     liveness.list.clear();
     for (const auto& [transfer, request] : requester_of(peer).requests)
       liveness.list.push_back(host_to_network(transfer));
+    for (const auto& message : peer.sender().messages()) {
+      if (is_queued_reply(message) && (message->flags & frame_flag::kLastPart) != 0)
+        liveness.list.push_back(host_to_network(message->transfer));
+    }
   }
   // Nobody would notice that a list is lost because of its length.
   const std::size_t most = std::min<std::size_t>(

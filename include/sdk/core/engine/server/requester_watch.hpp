@@ -18,7 +18,7 @@ class RequesterWatch {
   // schedules the list, sooner for a broadcast. A request with a deadline is checked after that
   // deadline, and lets its caller be silent for as long as a router outage may last.
   static void watch(Request& request, bool is_broadcast, std::uint64_t now_ns);
-  // Answers a probe with the list of open requests, if there are any.
+  // Answers a probe with the list of open requests and queued replies, if there are any.
   static void handle_probe(Peer& peer);
   // Makes the list due once a second, and runs check_silence() and check_deadlines() when due.
   void advance(Peer& peer, std::uint64_t now_ns);

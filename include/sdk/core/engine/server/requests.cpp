@@ -82,8 +82,8 @@ bool Requests::has_room(std::uint64_t id) const noexcept {
   const Request* request = requests_.find(id);
   return request == nullptr || request->parts_on_way == 0 || request->peer == nullptr ||
          (ChunkWindow::on(request->peer->sender().path())
-              .has_room(request->parts_on_way + ChunkWindow::kResumeChunks,
-                        request->bytes_on_way) &&
+              .has_room(request->parts_on_way + ChunkWindow::kResumeChunks, request->bytes_on_way,
+                        memory_) &&
           memory_.fits(1, MemoryShare::kWhole));
 }
 

@@ -28,13 +28,13 @@ void StreamReceiver::start(Request& request, MessagePtr first) {
 bool StreamReceiver::has_room_for(const Request& request, FragmentView frame) {
   const std::uint32_t part = frame.chunk_number();
   const std::uint32_t size = frame.message_bytes();
-  const std::uint32_t limit = PartsIn::max_ahead(frame);
   Input& input = *request.input;
   const bool is_next = part == input.next_part;
-  if (part - input.next_part >= limit) return false;
+  if (part - input.next_part >= PartsIn::max_ahead(frame)) return false;
   if (!input.is_joined) {
     const MemoryShare behind = input.is_read ? MemoryShare::kReading : MemoryShare::kUnread;
-    return input.takes_more(input.parts.size(), limit, requester_of(*request.peer).read_ahead,
+    const std::size_t unread = input.parts.size();
+    return input.takes_more(frame, unread, memory_, requester_of(*request.peer).read_ahead,
                             inputs_.now_ns) &&
            memory_.fits(size, is_next && input.is_awaited ? MemoryShare::kAwaited : behind);
   }
@@ -81,7 +81,7 @@ void StreamReceiver::handle_fragment(Peer& peer, const Received& in, FragmentVie
   Assembled got = peer.incoming().add(in, frame, fits_memory, access_.has_lists(), now_ns);
   if (got.refused != RefuseReason::kNone)
     return transport_.refusals().refuse(peer.id(), frame, got.refused);
-  peer.acks().add(frame, true, now_ns);
+  transport_.acknowledge(peer, in, frame, got.message && frame.is_last_chunk(), now_ns);
   if (!got.message) return;
   got.message->id = request->id;
   got.message->part = part;

@@ -13,6 +13,22 @@ void Acknowledgements::add(FragmentView frame, bool is_urgent, std::uint64_t now
   }
 }
 
+// Each packet is in the maps of two acknowledgements, so one of them may be lost.
+void Acknowledgements::add_bulk(FragmentView frame, const Bulk& bulk, std::uint64_t now_ns) {
+  constexpr std::int32_t kMaxPackets = 32;
+  constexpr std::uint32_t kMaxBytes = 16 * Path::kPiece;
+  bool may_wait = flow_.add(frame.packet() == packets_.next(), bulk.delay_ns, now_ns);
+  if (bulk.is_awaited) may_wait &= awaited_flow_.add(true, bulk.delay_ns, now_ns);
+  if (frame.packet() != 0) add_packet(frame.packet());
+  bulk_bytes_ += bulk.bytes;
+  if (may_wait && bulk_bytes_ < std::min(kMaxBytes, bulk.credit_bytes / 4) &&
+      packets_between(first_unacknowledged_, packets_.next()) < kMaxPackets) {
+    due_ns_ = std::min(due_ns_, now_ns + bulk.delay_ns);
+  } else {
+    is_due_ = true;
+  }
+}
+
 inline void Acknowledgements::add_packet(std::uint32_t packet) {
   constexpr std::size_t kMaxOverflow = 64;
   const bool has_room = overflow_.size() < kMaxOverflow;

@@ -3,6 +3,7 @@
 // clock; one thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <utility>
@@ -21,6 +22,20 @@ class Acknowledgements {
   // Records the frame's packet. Unless `is_urgent`, the acknowledgement waits briefly for a frame
   // that can carry it.
   void add(FragmentView frame, bool is_urgent, std::uint64_t now_ns);
+  // Like add(), for a packet that may be bulk data. In a steady flow, its acknowledgement waits for
+  // `bulk.delay_ns`, unless much has arrived by then.
+  struct Bulk {
+    std::uint32_t bytes = 0;
+    bool is_awaited = false;  // The acknowledgement completes a call, or lets a stream continue.
+    std::uint64_t delay_ns = 0;
+    std::uint32_t credit_bytes = 0;
+  };
+  void add_bulk(FragmentView frame, const Bulk& bulk, std::uint64_t now_ns);
+  // Returns the delay that the peer has allowed for bulk data, or 0.
+  std::uint64_t allowed_delay_ns() const noexcept { return allowed_delay_ns_; }
+  void allow_delay(std::uint64_t ns) noexcept {
+    allowed_delay_ns_ = std::min(ns, AllowedAckDelay::kMaxNs);
+  }
   // Records the packet of a cancel frame, and acknowledges it at once.
   void add_cancel(CancelView frame) noexcept {
     if (frame.packet() != 0) packets_.add(frame.packet());
@@ -37,7 +52,7 @@ class Acknowledgements {
   // Call this when a frame has carried packets(). Nothing is due afterwards, unless accept frames
   // wait.
   void mark_sent() noexcept {
-    first_unacknowledged_ = 0;
+    first_unacknowledged_ = bulk_bytes_ = 0;
     if (!accepts_.empty()) return;
     is_due_ = false;
     due_ns_ = kNever;
@@ -78,6 +93,7 @@ class Acknowledgements {
   void forget_packets() {
     packets_ = {};
     overflow_.clear();
+    allowed_delay_ns_ = 0;
   }
 
  private:
@@ -88,10 +104,14 @@ class Acknowledgements {
   PacketWindow packets_;                // which of the latest 64 packets have arrived
   Fifo<PacketWindow> overflow_;         // at most 64 windows, each of which needs its own frame
   std::vector<std::uint64_t> accepts_;  // the transfer numbers of the queued accept frames
+  SteadyFlow flow_;
+  SteadyFlow awaited_flow_;  // the packets with Bulk::is_awaited
+  std::uint64_t allowed_delay_ns_ = 0;
   std::uint64_t due_ns_ = kNever;
   std::uint64_t stated_drops_ = 0;
   std::uint32_t stated_at_ = 0;             // the next packet when the limits were last stated
   std::uint32_t first_unacknowledged_ = 0;  // the lowest packet since mark_sent(), or 0
+  std::uint32_t bulk_bytes_ = 0;            // from add_bulk() since mark_sent()
   bool is_due_ = false;
 };
 

@@ -34,7 +34,12 @@ class CongestionWindow {
     bytes_ = static_cast<std::uint32_t>(std::clamp<double>(std::max(cubic, reno_), bytes_, limit));
   }
   // Call this once for the losses of a round trip, with the part of the window that was usable.
-  void shrink(std::uint32_t usable_bytes) noexcept {
+  // The window does not shrink below `supported_bytes`.
+  void shrink(std::uint32_t usable_bytes, std::uint32_t supported_bytes = 0) noexcept {
+    if (usable_bytes * kDecrease < supported_bytes) {
+      threshold_ = supported_bytes;
+      return restart_curve(std::min(bytes_, supported_bytes));
+    }
     bytes_ = usable_bytes;
     // A window that has not regained its earlier size makes room for a new flow (section 4.7).
     before_loss_ = bytes_ < before_loss_ ? bytes_ * (1 + kDecrease) / 2 : bytes_;
@@ -43,7 +48,18 @@ class CongestionWindow {
     plateau_s_ = std::cbrt((before_loss_ - bytes_) / kScale);
   }
   // Call this when nothing has arrived for several timeouts (RFC 9002, 7.6).
-  void collapse() noexcept { bytes_ = kMinBytes; }
+  void collapse() noexcept {
+    if (threshold_ != kMaxBytes) restart_curve(threshold_);
+    bytes_ = kMinBytes;
+  }
+  // Lets the window grow to this size by slow start. Before any loss, it starts at a quarter of it.
+  void support(std::uint32_t bytes) noexcept {
+    if (threshold_ == kMaxBytes) {
+      bytes_ = std::max(bytes_, bytes / 4);
+    } else {
+      threshold_ = std::max(threshold_, bytes);
+    }
+  }
   // Call this when the losses had another cause than congestion.
   void restart() noexcept {
     threshold_ = kMaxBytes;
@@ -61,6 +77,12 @@ class CongestionWindow {
   static constexpr double kScale = 0.4 * kSegmentBytes;  // bytes per second cubed
   static constexpr double kDecrease = 0.7;
   static constexpr double kRenoGain = 3 * (1 - kDecrease) / (1 + kDecrease);
+
+  // Forgets the earlier plateau, and continues from this window (section 4.8).
+  void restart_curve(std::uint32_t bytes) noexcept {
+    before_loss_ = reno_ = bytes_ = bytes;
+    plateau_s_ = 0;
+  }
 
   std::uint32_t bytes_ = kInitialBytes;
   std::uint32_t threshold_ = kMaxBytes;

@@ -13,14 +13,15 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
   const bool is_busy_long_path =
       peer.sender().path().capacity().packets() >= limits::kMaxChunksInFlight;
   if (!acks.has_overflow() &&
-      acks.must_state_limits(tally_[Counter::kDroppedSocket], is_busy_long_path)) {
-    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
+      (acks.must_state_limits(tally_[Counter::kDroppedSocket], is_busy_long_path) ||
+       peer.sender().must_state_ack_delay())) {
+    write_ack(peer, out, now_ns);
     return true;
   }
   if (acks.has_overflow()) {  // These go first, or their packets would count as lost.
     const bool has_newer = acks.is_due() || acks.next_ns() != kNever;
     const PacketWindow packets = acks.pop_overflow();
-    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
+    write_ack(peer, out, now_ns);
     AckWriter ack(out.head.frame);
     ack.set_next_expected_packet(packets.next());
     ack.set_arrived_packets(packets.map());
@@ -34,13 +35,15 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
   } else if (const auto fragment = next_fragment(peer, now_ns)) {
     write_fragment(peer, *fragment, out, now_ns);
     if (peer.supports(agent_feature::kShared)) coalesce(peer, *fragment, out, now_ns);
+    if (peer.sender().path().is_crowded())
+      peer.keep_share(out.head_bytes + out.body.size() + inputs_.options.sealed_bytes, now_ns);
   } else if (peer.pop_echo_request()) {
     write_head(out, peer.id(), FrameKind::kProbe, nullptr, now_ns);
     if (peer.echo_ns() != 0) out.head.envelope.routing_key.set(peer.echo_ns());
     out.head.envelope.type = std::to_underlying(MessageType::kEcho);
     out.head.envelope.message_type.set(0);
   } else if (peer.pop_timeout_request() || acks.is_due()) {
-    write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
+    write_ack(peer, out, now_ns);
   } else {
     return false;
   }
@@ -66,26 +69,41 @@ void FrameWriter::write_head(Datagram& out, const Id& to, FrameKind kind, Peer* 
   HeaderWriter frame(out.head.frame);
   frame.set_kind(kind);
   frame.set_incarnation(options.incarnation);
-  frame.set_credit_kib(peers_.credit());
+  frame.set_credit_kib(peer == nullptr ? peers_.credit() : peers_.credit(*peer));
   const std::uint32_t features =
       options.features |
       inputs_.router.jumbo_bytes / agent_feature::kJumboUnit << agent_feature::kJumboShift |
       (peer == nullptr ? 0 : peer->requested_timeout_s() << agent_feature::kPatienceShift);
   if (kind == FrameKind::kAck || kind == FrameKind::kAccept)
     AnswerWriter(out.head.frame).set_features(features);
-  // Like the queue state, these fields have no feature bit, and are absent without the latest one.
-  if (kind == FrameKind::kAck && (options.features & agent_feature::kShared) != 0) {
-    AckWriter ack(out.head.frame);
-    ack.set_allowance_bytes(peers_.allowance());
-    ack.set_socket_drops(tally_[Counter::kDroppedSocket]);
-  }
   if (peer == nullptr || peer->incarnation() == 0) frame.set_unaddressed_features(features);
   if (peer == nullptr) return;
   frame.set_next_expected_packet(peer->acks().packets().next());
   if (peer->incarnation() != 0) frame.set_arrived_packets(peer->acks().packets().map());
   frame.address_to(peer->incarnation());
   peer->acks().mark_sent();
-  if (kind == FrameKind::kAck) peer->acks().note_limits_stated(tally_[Counter::kDroppedSocket]);
+}
+
+void FrameWriter::write_ack(Peer& peer, Datagram& out, std::uint64_t now_ns) {
+  write_head(out, peer.id(), FrameKind::kAck, &peer, now_ns);
+  peer.acks().note_limits_stated(tally_[Counter::kDroppedSocket]);
+  const std::uint32_t delay_us = peer.sender().state_ack_delay_us();
+  // Like the queue state, these fields have no feature bit, and are absent without the latest one.
+  if ((inputs_.options.features & agent_feature::kShared) == 0) return;
+  const bool has_share =
+      peers_.is_downlink_congested() && peers_.downlink_share(peer) != SharedLink::kUnlimited;
+  AckWriter ack(out.head.frame);
+  // Without an allowance to speak of, the credit also limits senders that ignore the hints.
+  ack.set_allowance_bytes(has_share ? 1 : peers_.allowance());
+  ack.set_socket_drops(tally_[Counter::kDroppedSocket]);
+  if (delay_us == 0 && !has_share) return;
+  AckHints hints{};
+  hints.max_ack_delay_us.set(delay_us);
+  hints.share_bytes.set(has_share ? peers_.downlink_share(peer) : 0);
+  std::byte* body = buffers_.emplace_back(make_block(sizeof hints)).get();
+  store(body, hints);
+  out.body = {body, sizeof hints};
+  out.head.envelope.payload_length.set(sizeof(Frame) + sizeof hints);
 }
 
 void FrameWriter::write_refusal(const Refusal& refusal, Datagram& out, std::uint64_t now_ns) {
@@ -183,7 +201,7 @@ void FrameWriter::coalesce(Peer& peer, const Sender::Piece& first, Datagram& out
   if (used != 0) std::memcpy(body, out.body.data(), used);
   std::uint32_t followers = 0;
   do {
-    const std::optional<Sender::Piece> fragment = peer.sender().next(most, now_ns);
+    const std::optional<Sender::Piece> fragment = peer.sender().next(most, now_ns, true);
     if (!fragment) break;
     Frame frame = out.head.frame;
     const Bytes bytes = fill_frame(peer, *fragment, FragmentWriter(frame), now_ns);

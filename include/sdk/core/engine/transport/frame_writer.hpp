@@ -56,6 +56,8 @@ class FrameWriter {
   bool pop_terms_request() noexcept { return std::exchange(needs_terms_, false); }
 
  private:
+  // Writes an acknowledgement frame, with this agent's limits and hints.
+  void write_ack(Peer& peer, Datagram& out, std::uint64_t now_ns);
   // Takes the next fragment from the peer's Sender, which counts it as in flight, or returns
   // nullopt if the pacing or the window allows none. Under a rate limit, it delays the following
   // fragment, unless this one is of a reply. It also tells `size_limit_` of a narrow path.
@@ -77,7 +79,7 @@ class FrameWriter {
   const PeerTable& peers_;  // supplies the credit that each frame states
   DatagramLimit& size_limit_;
   Throttle& throttle_;          // paces the fragments that are not replies
-  std::vector<Block> buffers_;  // the bodies of datagrams with options or several frames
+  std::vector<Block> buffers_;  // the bodies of datagrams with options, hints or several frames
   // How often the terms have prevented coalescing. Every 64th time requests them again.
   std::uint32_t missed_chances_ = 0;
   bool needs_terms_ = false;

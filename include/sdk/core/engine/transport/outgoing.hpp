@@ -53,6 +53,13 @@ struct Outgoing : InBlock {
     return kind == FrameKind::kPiece &&
            (flags & (frame_flag::kReply | frame_flag::kPart)) == frame_flag::kPart;
   }
+  bool is_chunk() const noexcept {
+    return kind == FrameKind::kPiece && (flags & frame_flag::kPart) != 0;
+  }
+  bool has_bytes_to_send() const noexcept { return !lost.empty() || next < payload.size(); }
+  // Returns whether the receiver keeps having no room for this reply or chunk. It then gets only
+  // one short fragment at a time, until one is acknowledged.
+  bool is_stalled() const noexcept { return holds >= 3 && !is_numbered(); }
   // Whether it belongs to the same message or reply in parts.
   bool is_beside(const Outgoing& other) const noexcept {
     return transfer == other.transfer && kind == other.kind && !is_numbered() &&
@@ -104,7 +111,8 @@ struct Outgoing : InBlock {
   std::uint32_t denied = 0;                       // packets that certainly did not arrive
   std::uint32_t first_packet = 0;
   std::uint32_t last_packet = 0;
-  std::uint32_t follows = 0;       // the packet whose datagram had the first one; 0: none
+  std::uint32_t follows = 0;       // the first packet of its latest shared datagram; 0: none
+  std::uint32_t follower = 0;      // its own packet in that datagram
   std::uint32_t first_repeat = 0;  // the first packet with bytes that were sent before; 0: none
   std::uint64_t heard_ns = 0;      // when a piece was last acknowledged; 0: none yet
   std::uint64_t hold_ns = 0;       // nothing is sent before this time

@@ -5,9 +5,12 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "sdk/core/engine/transport/ack_delay.hpp"
 #include "sdk/core/engine/transport/congestion_window.hpp"
+#include "sdk/core/engine/transport/loss_causes.hpp"
 #include "sdk/core/engine/transport/pacer.hpp"
 #include "sdk/core/engine/transport/path_capacity.hpp"
+#include "sdk/core/engine/transport/shared_link.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::agentlib {
@@ -19,11 +22,33 @@ class Path {
   std::uint32_t window() const noexcept { return std::min(congestion_.bytes(), flow_window()); }
   // Returns whether another packet may join so many bytes in flight.
   bool admits(std::uint32_t bytes) const noexcept {
-    return bytes < window() && (!capacity_.must_drain() || bytes == 0 || !has_allowance());
+    return bytes < window() && bytes < share() &&
+           (!capacity_.must_drain() || bytes == 0 || !has_allowance());
   }
   // The credit is the share of the other agent's socket buffer.
   void set_credit(std::uint16_t kib) noexcept {
     credit_ = std::max(std::uint32_t{kib} << 10, kPiece);
+    // Every frame has a credit, but only acknowledgements state the share that it is derived from.
+    if (credit_ - kPiece > peer_share_) peer_share_ = SharedLink::kUnlimited;
+  }
+  // These are the path's shares of this agent's link and of the other agent's; see SharedLink.
+  void set_own_share(std::uint32_t bytes, bool is_congested) noexcept {
+    own_share_ = bytes;
+    is_own_link_congested_ = is_congested;
+  }
+  void set_peer_share(std::uint32_t bytes) noexcept {
+    peer_share_ = bytes == 0 ? SharedLink::kUnlimited : bytes;
+  }
+  // Returns whether so many paths share a link that this one gets only a few datagrams.
+  // Before its first acknowledgement, the other agent can say so only with a tiny credit.
+  bool is_crowded() const noexcept { return share() < 4 * kPiece || credit_ < 2 * kPiece; }
+  // Returns the pause after a datagram that makes the sender keep such a small share.
+  std::uint64_t pause_ns(std::uint64_t datagram_bytes) const noexcept {
+    if (!is_own_link_congested_ && peer_share_ == SharedLink::kUnlimited) return 0;
+    // The samples are too far apart to follow a queue, so the rate must not depend on one.
+    const std::uint64_t base_ns = capacity_.base_ns();
+    if (base_ns < kNsPerMs && share() >= kPiece) return 0;  // Timers are not that precise.
+    return std::min(std::max(base_ns, kNsPerMs) * datagram_bytes / share(), kLongestNs);
   }
   // The allowance is the share of its memory for data in transit. Earlier releases state none.
   void set_allowance(std::uint64_t bytes) noexcept {
@@ -64,18 +89,34 @@ class Path {
     if (was_full && congestion_.bytes() < 2 * flow_window())
       congestion_.grow(bytes, round_trip_ns());
   }
-  void congested(bool was_full) noexcept {
-    congestion_.shrink(is_scaled() && was_full ? window() : congestion_.bytes());
+  // `streams` is as for support_streams(), or 0 unless may_support_streams().
+  void congested(bool was_full, std::uint32_t streams) noexcept {
+    congestion_.shrink(is_scaled() && was_full ? window() : congestion_.bytes(),
+                       streams_window(streams));
   }
+  // Streams of small chunks, such as tokens, cannot slow down, so random loss would make them fall
+  // behind for good. Unless a queue or the loss rate shows congestion, each of them may use the
+  // smallest window that a connection of its own would have.
+  bool may_support_streams() const noexcept {
+    if (!is_measured()) return true;
+    const std::uint64_t base_ns = capacity_.base_ns();
+    const std::uint64_t queue_ns =
+        std::clamp(base_ns / 8, 4 * kNsPerMs, 16 * kNsPerMs);  // RFC 9406
+    return capacity_.is_long() && loss_rate_.is_low() &&
+           std::uint64_t{std::min(latest_us_, smooth_us_)} * 1000 < base_ns + queue_ns;
+  }
+  void support_streams(std::uint32_t streams) noexcept {
+    congestion_.support(streams_window(streams));
+  }
+  LossRate& loss_rate() noexcept { return loss_rate_; }
   // The other agent's socket has dropped datagrams. That is a matter of flow control:
   // a program that pauses for a few milliseconds says nothing about the network.
-  void note_overflow(std::uint64_t now_ns) noexcept {
+  void note_overflow(std::uint32_t drops, std::uint64_t now_ns) noexcept {
     if (!is_scaled()) return;
     capacity_.note_overflow(now_ns);
-    overflow_ns_ = now_ns;
+    overflows_.report(drops, round_trip_ns(), now_ns);
   }
-  // Returns whether a packet of this time was in flight during such an overflow.
-  bool may_have_overflowed(std::uint64_t sent_ns) const noexcept { return sent_ns < overflow_ns_; }
+  SocketOverflows& overflows() noexcept { return overflows_; }
   // Call remember() before a loss, and restore() if it proves false.
   void remember() noexcept { before_loss_ = congestion_; }
   void restore() noexcept { congestion_.restore(before_loss_); }
@@ -122,7 +163,16 @@ class Path {
   std::uint64_t first_timeout_ns() const noexcept {
     const std::uint64_t us =
         smooth_us_ == 0 ? 3 * latest_us_ : smooth_us_ + std::max(4 * vary_us_, 1000u);
-    return us * 1000 + 2 * kAckDelayNs + reorder_ns_;
+    return us * 1000 + 2 * kAckDelayNs + reorder_ns_ + ack_delay_.max_ns();
+  }
+  // Returns whether an acknowledgement frame must tell the other agent for how long it may delay
+  // its own ones.
+  bool must_state_ack_delay(std::uint32_t next_packet) const noexcept {
+    return capacity_.is_long() && ack_delay_.is_outdated(round_trip_ns(), next_packet);
+  }
+  // Returns that delay, for a frame that is being sent.
+  std::uint32_t state_ack_delay_us(std::uint32_t next_packet) noexcept {
+    return ack_delay_.state_us(capacity_.is_long() ? round_trip_ns() : 0, next_packet);
   }
   // The time doubles with each probe, but unlike in QUIC only up to a limit: calls give up after a
   // few seconds, and must notice before then that an outage has ended.
@@ -156,21 +206,31 @@ class Path {
   static constexpr std::uint64_t kLongestNs = 2 * kNsPerSecond;
   static constexpr std::uint64_t kMostReorderNs = 25 * kNsPerMs;  // on a short path
 
+  static std::uint32_t streams_window(std::uint32_t streams) noexcept {
+    return std::min(streams, CongestionWindow::kMaxBytes / CongestionWindow::kMinBytes) *
+           CongestionWindow::kMinBytes;
+  }
+  std::uint32_t share() const noexcept { return std::min(own_share_, peer_share_); }
   std::uint32_t flow_window() const noexcept { return credit_ + extra_bytes(); }
 
   CongestionWindow congestion_;
   CongestionWindow before_loss_;
   PathCapacity capacity_;
-  std::uint64_t reorder_ns_ = 0;   // by which packets may be late
-  std::uint64_t overflow_ns_ = 0;  // when the latest overflow was reported
+  LossRate loss_rate_;
+  SocketOverflows overflows_;
+  AllowedAckDelay ack_delay_;
+  std::uint64_t reorder_ns_ = 0;  // by which packets may be late
   std::uint32_t credit_ = CongestionWindow::kInitialBytes;
   std::uint32_t allowance_ = 0;
+  std::uint32_t own_share_ = SharedLink::kUnlimited;
+  std::uint32_t peer_share_ = SharedLink::kUnlimited;
   std::uint32_t smooth_us_ = 0;  // 0: not measured yet
   std::uint32_t latest_us_ = kLeastGuessUs;
   std::uint32_t vary_us_ = 0;
   std::uint32_t tries_ = 0;
   std::uint32_t alone_ = 0;  // bytes to be sent in single datagrams
   std::uint32_t next_alone_ = 1 << 20;
+  bool is_own_link_congested_ = false;
 };
 
 }  // namespace sluice::agentlib

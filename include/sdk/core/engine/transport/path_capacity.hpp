@@ -17,6 +17,8 @@ class PathCapacity {
   static constexpr std::uint64_t kLongPathNs = kNsPerMs / 2;
 
   bool is_long() const noexcept { return base_ns_ >= kLongPathNs; }
+  // Returns the round trip without queues, or 0 if it is not measured.
+  std::uint64_t base_ns() const noexcept { return base_ns_; }
   // Both estimates are 0 on a short path. They exceed the measurement, so that the rate grows
   // quickly, unless the receiver's socket has recently overflowed.
   std::uint32_t bytes() const noexcept {

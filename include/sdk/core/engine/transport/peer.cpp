@@ -18,6 +18,7 @@ bool Peer::set_incarnation(std::uint64_t incarnation) {
   features_ = 0;
   knows_features_ = false;
   sender_.path().set_allowance(0);
+  sender_.path().set_peer_share(0);
   recognised_ns_ = 0;
   return true;
 }
@@ -37,6 +38,14 @@ void Peer::request_timeout(std::uint64_t silence_ns) noexcept {
   const auto seconds = static_cast<std::uint32_t>((silence_ns + limits::kSilenceNs) / kNsPerSecond);
   pending_.timeout = true;
   requested_timeout_s_ = std::max(requested_timeout_s_, seconds);
+}
+
+// The pause varies by a quarter either way, or senders that began together would stay in step.
+void Peer::keep_share(std::size_t datagram_bytes, std::uint64_t now_ns) noexcept {
+  constexpr std::uint64_t kSpread = 0x9e3779b97f4a7c15;
+  const std::uint64_t random = (now_ns ^ load<std::uint64_t>(id_.bytes.data())) * kSpread >> 56;
+  const std::uint64_t pause_ns = sender_.path().pause_ns(datagram_bytes) * (384 + random) / 512;
+  pacing_.next_ns = std::max(pacing_.next_ns, now_ns + pause_ns);
 }
 
 void Peer::queue_cancel(std::uint64_t transfer) {

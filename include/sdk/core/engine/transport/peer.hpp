@@ -54,6 +54,12 @@ class Peer {
 
   // Makes the peer's next turn send a probe, which the peer answers with an acknowledgement.
   void request_probe() noexcept { pending_.probe = true; }
+  // Like request_probe(), unless one was requested this way very recently. Returns whether it did.
+  bool request_another_probe(std::uint64_t now_ns) noexcept {
+    if (now_ns < next_probe_ns_) return false;
+    next_probe_ns_ = now_ns + (limits::kLastProbesGapNs / 2);
+    return pending_.probe = true;
+  }
   // Sets whether the next turn sends an echo request, which programs without this library answer.
   void set_echo_request(bool is_wanted) noexcept { pending_.echo = is_wanted; }
   // For the FrameWriter. Each returns whether that control frame waits, and clears the request.
@@ -64,9 +70,11 @@ class Peer {
   void pace(Throttle& throttle, std::uint64_t now_ns) noexcept {
     throttle.sent(pacing_.next_ns, now_ns);
   }
+  // Call this for each datagram with fragments on a crowded path. Delays the next one.
+  void keep_share(std::size_t datagram_bytes, std::uint64_t now_ns) noexcept;
   // Returns whether the next fragment must still wait. If so, next_ns() includes the wait's end.
   bool wait_for_pacing(std::uint64_t now_ns) noexcept {
-    pacing_.is_waiting = now_ns < pacing_.next_ns;
+    pacing_.is_waiting = now_ns < pacing_.next_ns && !sender_.has_sounding();
     return pacing_.is_waiting || sender_.waits_for_pacer(now_ns);
   }
 
@@ -102,11 +110,14 @@ class Peer {
   // Adds a cancellation to the sender. The caller ensures that the peer gets a turn to send.
   void queue_cancel(std::uint64_t transfer);
   // Reads the limits that only acknowledgement frames state.
-  void handle_limits(AckView ack, std::uint64_t now_ns) noexcept {
+  void handle_limits(AckView ack, const AckHints& hints, std::uint64_t now_ns) noexcept {
     Path& path = sender_.path();
-    const std::uint16_t overflows = ack.socket_drops();
-    if (std::exchange(overflows_, overflows) != overflows) path.note_overflow(now_ns);
+    const auto drops = static_cast<std::uint16_t>(ack.socket_drops() - overflows_);
+    overflows_ = ack.socket_drops();
+    if (drops != 0) path.note_overflow(drops, now_ns);
     path.set_allowance(ack.allowance_bytes());
+    path.set_peer_share(hints.share_bytes.get());
+    acks_.allow_delay(std::uint64_t{hints.max_ack_delay_us.get()} * 1000);
   }
   // Returns the frame flags without those that the peer's current process does not understand. The
   // peer may have restarted with an older release since a message was queued.
@@ -188,7 +199,7 @@ class Peer {
     bool echo = false;     // asks for an echo, which programs without this library also send
     bool timeout = false;  // announces requested_timeout_s()
   };
-  // Spaces out the fragments to the peer under a rate limit.
+  // Spaces out the fragments to the peer under a rate limit, or on a crowded path.
   struct Pacing {
     std::uint64_t next_ns = 0;  // No fragment is sent before this time.
     bool is_waiting = false;    // The peer's timer must fire at that time.
@@ -213,6 +224,7 @@ class Peer {
   std::uint64_t missing_ns_ = 0;
   std::uint64_t idle_timeout_ns_ = 0;
   std::uint64_t echo_ns_ = 0;
+  std::uint64_t next_probe_ns_ = 0;
   std::uint64_t recognised_ns_ = 0;  // the peer's timestamp when it first named this process, or 0
   std::uint64_t first_ignored_ns_ = 0;  // when the first of `ignored_accepts_` was queued
   std::uint32_t ignored_accepts_ = 0;   // accept frames since the peer last named this process

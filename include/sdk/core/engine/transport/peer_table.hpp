@@ -1,5 +1,6 @@
 // Owns the peers of an agent. It keeps their timers, lets those with something to send take turns,
-// and divides the receive window among those that are expected to send. Has no clock; one thread.
+// and divides the receive window and both directions of the agent's link among them. Has no clock;
+// one thread.
 #pragma once
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 
 #include "sdk/core/engine/common/options.hpp"
 #include "sdk/core/engine/transport/peer.hpp"
+#include "sdk/core/engine/transport/shared_link.hpp"
 
 namespace sluice::agentlib {
 
@@ -47,7 +49,8 @@ class PeerTable {
   }
 
   // Queues the peer for a turn to send, after which its timer is set again. This also updates
-  // whether the peer shares in credit(), which it does while it owes replies or fragments.
+  // whether the peer shares in credit(), which it does while it owes replies or fragments, and
+  // its share of the uplink.
   void schedule(Peer& peer);
   // Returns the peer whose turn it is, or null.
   Peer* current() noexcept { return ready_.empty() ? nullptr : ready_.front(); }
@@ -71,18 +74,45 @@ class PeerTable {
   // Returns how many bytes each peer may have in transit beyond its credit. It is never 0.
   std::uint64_t allowance() const noexcept;
 
+  // Call this for each frame of the peer. Gaps in the packet numbers show losses on the downlink.
+  void note_packet(Peer& peer, FrameView frame, std::size_t bytes, std::uint64_t now_ns) noexcept {
+    if (has_many_peers_ && frame.packet() != 0) count_packet(peer, frame, bytes, now_ns);
+  }
+  // Returns how many bytes the peer may send in a round trip, or SharedLink::kUnlimited.
+  std::uint32_t downlink_share(const Peer& peer) const noexcept {
+    return downlink_.share(static_cast<const Entry&>(peer).downlink);
+  }
+  // Returns the lower of credit() and downlink_share(), in KiB.
+  std::uint16_t credit(const Peer& peer) const noexcept {
+    return static_cast<std::uint16_t>(
+        std::min<std::uint32_t>(credit(), std::max(downlink_share(peer) >> 10, 1U)));
+  }
+  bool is_downlink_congested() const noexcept { return downlink_.is_congested(); }
+  // Returns when either direction of this agent's link was last overloaded, or 0.
+  std::uint64_t overloaded_ns() const noexcept {
+    return std::max(uplink_.shrunk_ns(), downlink_.shrunk_ns());
+  }
+
  private:
   // A peer with its timer and this table's flags.
   struct Entry : Peer, Timed {
     using Peer::Peer;
-    bool is_ready = false;     // It is in ready_.
-    bool is_expected = false;  // It is counted in expected_senders_.
+    SharedLink::User uplink;
+    SharedLink::User downlink;
+    std::uint32_t next_packet = 0;  // the one that is expected from the peer, or 0
+    bool is_ready = false;          // It is in ready_.
   };
 
   // Searches the map, and caches the result, which may be null, in `last_found_`.
   Peer* look_up(const Id& id) const;
   // Moves current() to the back of the queue.
   void rotate();
+  void update_expected(Entry& peer) noexcept {
+    downlink_.set_active(peer.downlink, !peer.incoming().empty() || peer.owes_replies());
+  }
+  void count_packet(Peer& peer, FrameView frame, std::size_t bytes, std::uint64_t now_ns) noexcept;
+  // Reports the fate of the peer's packets to the uplink, and gives its path the current share.
+  void share_uplink(Entry& peer) noexcept;
 
   const EngineInputs& inputs_;
   MemoryBudget& memory_;
@@ -94,7 +124,9 @@ class PeerTable {
   // would ignore a number that is used again.
   std::uint64_t first_transfer_ = 1;
   std::uint32_t first_packet_ = 1;
-  std::uint32_t expected_senders_ = 0;  // the number of peers among which credit() is divided
+  SharedLink uplink_;
+  SharedLink downlink_;          // Its active users also share credit() and allowance().
+  bool has_many_peers_ = false;  // There have been enough peers for the links to matter.
 };
 
 }  // namespace sluice::agentlib

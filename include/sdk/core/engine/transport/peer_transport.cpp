@@ -37,6 +37,14 @@ void PeerTransport::send_cancel(Peer& peer, std::uint64_t transfer) {
   peers_.schedule(peer);
 }
 
+std::uint64_t PeerTransport::delayed_ns(const Peer& peer) const noexcept {
+  constexpr std::uint64_t kRecentNs = 30 * kNsPerSecond;
+  const std::uint64_t overloaded_ns = peers_.overloaded_ns();
+  const bool is_congested = peer.sender().path().is_crowded() ||
+                            (overloaded_ns != 0 && peer.heard_ns() < overloaded_ns + kRecentNs);
+  return is_congested ? peer.heard_ns() : peer.sender().sounded_ns();
+}
+
 void PeerTransport::repeat_all() {
   for (Peer* peer : peers_.all()) {
     if (peer->sender().idle()) continue;
@@ -119,7 +127,8 @@ Outgoing* PeerTransport::handle_refusal(Peer& peer, RefusalView refusal, std::ui
   Outgoing* message = sender.deny(refusal.refused_packet(), false);
   if (message == nullptr || reason == RefuseReason::kRestarted) return nullptr;
   if (reason != RefuseReason::kBusy) return message;
-  sender.path().capacity().reset();
+  // The reader of one stream says nothing about the other streams on the path.
+  if (!message->is_chunk()) sender.path().capacity().reset();
   if (message->source == nullptr) {
     sender.hold_part(*message, now_ns);
     return nullptr;

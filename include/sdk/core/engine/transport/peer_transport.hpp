@@ -50,8 +50,15 @@ class PeerTransport {
   // Asks an agent for an acknowledgement, which also states its features. An unknown agent becomes
   // a peer.
   void probe(const Id& agent, std::uint64_t now_ns);
+  // Like probe(), for a peer whose calls have waited for a sign of life. They share their probes.
+  void probe_silent(Peer& peer, std::uint64_t now_ns) {
+    if (peer.request_another_probe(now_ns)) peers_.schedule(peer);
+  }
   // Tells the peer reliably that the message or its reply is no longer wanted.
   void send_cancel(Peer& peer, std::uint64_t transfer);
+  // Returns when the peer was last known to be alive while only the network has held its messages
+  // up, or 0.
+  std::uint64_t delayed_ns(const Peer& peer) const noexcept;
   // Resends everything unacknowledged.
   void repeat_all();
   // Sends the delayed acknowledgements without waiting any longer.
@@ -85,6 +92,22 @@ class PeerTransport {
   // messages that are now completely acknowledged from the peer's Sender to `arrived`.
   static void handle_acknowledgement(Peer& peer, const Envelope& envelope, FrameView frame,
                                      std::uint64_t now_ns, Sender::Arrived& arrived);
+  // Acknowledges a fragment that has been stored, at once unless it is bulk data. `is_awaited` is
+  // as in Acknowledgements::Bulk.
+  void acknowledge(Peer& peer, const Received& in, FragmentView frame, bool is_awaited,
+                   std::uint64_t now_ns) {
+    // Earlier releases allow no delay, but tolerate a short one. It costs little on a long line.
+    constexpr std::uint64_t kLongLineNs = 10 * kNsPerMs;
+    std::uint64_t delay_ns = peer.acks().allowed_delay_ns();
+    if (delay_ns == 0) {
+      if (inputs_.router.round_trip_ns <= kLongLineNs) return peer.acks().add(frame, true, now_ns);
+      delay_ns = Path::kAckDelayNs;
+    }
+    peer.acks().add_bulk(frame,
+                         {static_cast<std::uint32_t>(in.payload.size()), is_awaited, delay_ns,
+                          std::uint32_t{peers_.credit(peer)} << 10},
+                         now_ns);
+  }
   // Marks a refused fragment for retransmission, after a pause if the peer is busy. Returns its
   // message, so that the owner can end it. Returns null if the message has ended, if the peer has
   // restarted, or if a reply or chunk only has to wait for room.

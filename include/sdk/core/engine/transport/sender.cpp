@@ -17,6 +17,7 @@ bool is_earlier(const Outgoing* one, const Outgoing* other) noexcept {
 void Sender::add(std::unique_ptr<Outgoing> message) {
   message->index = messages_.size();
   Outgoing& added = *messages_.emplace_back(std::move(message));
+  open_bytes_ += added.payload.size() + kHeaderBytes;
   if (added.is_numbered()) {
     constexpr std::uint16_t kMostPassed = 1000;  // so that none starves
     waiting_.push_in_order(&added, [](const Outgoing* one, Outgoing* other) {
@@ -33,10 +34,12 @@ std::unique_ptr<Outgoing> Sender::remove(Outgoing* message) {
   if (message->in_flight != 0) settle_all(*message);
   forget_settled();
   forget_probed(*message);
+  open_bytes_ -= message->payload.size() + kHeaderBytes;
   if (message->is_reserved) reserved_bytes_ -= message->payload.size();
   const auto is_it = [message](const Outgoing* other) { return other == message; };
   if (message->queued) {
     ready_.erase_if(is_it);
+    repairs_.erase_if(is_it);
     deferred_.erase_if(is_it);
   }
   if (!held_parts_.empty() && message->kind == FrameKind::kPiece)
@@ -103,14 +106,54 @@ void Sender::leave_lane(Outgoing& message) {
   }
 }
 
-std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_ns) {
+std::uint32_t Sender::count_thin_streams() const {
+  std::vector<Outgoing::Sequence> streams;
+  for (std::size_t i = 0; i < log_.size(); ++i) {
+    const Outgoing* message = log_[i].message;
+    if (message != nullptr && message->is_chunk() && message->payload.size() < Path::kPiece)
+      streams.push_back(message->sequence());
+  }
+  std::ranges::sort(streams);
+  return static_cast<std::uint32_t>(std::ranges::unique(streams).begin() - streams.begin());
+}
+
+// The streams are counted again when half of the packets in flight are new, which keeps that cheap.
+inline bool Sender::window_admits() {
+  if (probes_ != 0 || path_.admits(in_flight_bytes_)) return true;
+  if (2 * uncounted_chunks_ <= log_.size() || !path_.may_support_streams()) return false;
+  uncounted_chunks_ = 0;
+  path_.support_streams(count_thin_streams());
+  return path_.admits(in_flight_bytes_);
+}
+
+// Returns nullopt if all bytes were sent, or if the message must wait for its sequence.
+inline std::optional<Range> Sender::pop_unsent(Outgoing& message, std::uint32_t most) {
+  if (message.begun && message.sent != 0 && message.next == message.payload.size())
+    return std::nullopt;
+  const std::uint32_t room = most - message.options_at(message.next);
+  const Range piece{message.next,
+                    message.next + std::min(message.payload.size() - message.next, room)};
+  if (message.is_ordered) {
+    const bool is_last = piece.to == message.payload.size();
+    if (message.is_leader) {
+      if (is_last) leave_lane(message);
+    } else if (!lanes_.empty() || (!is_last && !ready_.empty())) {  // It has competitors.
+      if (!pass_lane(message, is_last)) return std::nullopt;
+    }
+  }
+  message.next = piece.to;
+  return piece;
+}
+
+std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_ns,
+                                          bool is_follower) {
   if (to_sound_.message != nullptr) return sound(now_ns);
-  if (!may_send()) return std::nullopt;
+  if (!is_follower && !window_admits()) return std::nullopt;
   most = std::min(most, size_.most(now_ns) - head_bytes_);
   if (!deferred_.empty() && !must_wait(*deferred_.front())) ready_.push(deferred_.pop());
   if (!waiting_.empty()) begin_waiting();
-  while (!ready_.empty()) {
-    Outgoing& message = *ready_.pop();
+  while (!repairs_.empty() || !ready_.empty()) {
+    Outgoing& message = *(repairs_.empty() ? ready_ : repairs_).pop();
     message.queued = false;
     if (must_wait(message)) {
       message.queued = true;
@@ -120,36 +163,32 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
     if (message.hold_ns > now_ns) continue;  // advance() queues it again
     if (!message.lost.empty()) {
       Range& range = message.lost.back();
-      const Range piece{range.from, range.from + std::min(range.to - range.from,
-                                                          most - message.options_at(range.from))};
+      // Rules of routers see the first fragment, so that one is never shortened.
+      const std::uint32_t room =
+          message.is_stalled() && range.from != 0 ? 1 : most - message.options_at(range.from);
+      const Range piece{range.from, range.from + std::min(range.to - range.from, room)};
       range.from = piece.to;
       if (range.from == range.to) message.lost.pop_back();
-      Piece again = send(message, piece, now_ns);
+      Piece again = send(message, piece, is_follower, now_ns);
       again.is_repeated = true;
       if (message.first_repeat == 0) message.first_repeat = again.packet;
       return again;
     }
-    if (message.begun && message.sent != 0 && message.next == message.payload.size()) continue;
-    const std::uint32_t room = most - message.options_at(message.next);
-    const Range piece{message.next,
-                      message.next + std::min(message.payload.size() - message.next, room)};
-    if (message.is_ordered) {
-      const bool is_last = piece.to == message.payload.size();
-      if (message.is_leader) {
-        if (is_last) leave_lane(message);
-      } else if (!lanes_.empty() || (!is_last && !ready_.empty())) {  // It has competitors.
-        if (!pass_lane(message, is_last)) continue;
-      }
+    if (!held_parts_.empty() && message.sent == 0 && message.is_ordered &&
+        follows_held_part(message)) {
+      hold_part(message, now_ns);  // It would be refused too.
+      continue;
     }
-    message.next = piece.to;
-    return send(message, piece, now_ns);
+    if (const auto piece = pop_unsent(message, most))
+      return send(message, *piece, is_follower, now_ns);
   }
   return std::nullopt;
 }
 
 bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t most,
                           std::uint64_t now_ns) const noexcept {
-  if (ready_.empty() || !may_send() || path_.tries() != 0 || to_sound_.message != nullptr ||
+  const Fifo<Outgoing*>& queue = repairs_.empty() ? ready_ : repairs_;
+  if (queue.empty() || to_sound_.message != nullptr ||
       next_packet_ == 0) {  // the numbers in a datagram have no gap
     return false;
   }
@@ -158,33 +197,42 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
            message.option_bytes == 0 && !message.is_recorded;
   };
   const Outgoing& head = *first.message;
-  const Outgoing& next = *ready_.front();
-  return next.sent == 0 && next.hold_ns <= now_ns && !must_wait(next) && is_plain(next) &&
-         is_plain(head) && !first.is_repeated &&
-         first.bytes.to - first.bytes.from == head.payload.size() &&
-         next.priority == head.priority && next.key == head.key &&
-         (lanes_.empty() || !next.is_ordered || next.is_leader) &&
-         std::uint64_t{used} + sizeof(Frame) + next.payload.size() <=
-             std::min(most, size_.most(now_ns) - head_bytes_);
+  const Outgoing& next = *queue.front();
+  if (std::uint64_t{used} + sizeof(Frame) + next.payload.size() >
+      std::min(most, size_.most(now_ns) - head_bytes_))
+    return false;
+  // Later copies travel alone, because the path may be too narrow for a full datagram.
+  const bool may_follow =
+      next.sent == 0 ? path_.tries() == 0 && (lanes_.empty() || !next.is_ordered || next.is_leader)
+                     : next.sent == 1 && next.is_chunk() && !next.lost.empty() &&
+                           next.next == next.payload.size();
+  const bool may_lead = !first.is_repeated || (head.sent == 2 && head.is_chunk());
+  return may_follow && may_lead && next.hold_ns <= now_ns && !next.is_stalled() &&
+         (held_parts_.empty() || !follows_held_part(next)) && !must_wait(next) && is_plain(next) &&
+         is_plain(head) && first.bytes.to - first.bytes.from == head.payload.size() &&
+         next.priority == head.priority && next.key == head.key;
 }
 
 void Sender::note_shared(std::uint32_t followers, std::uint32_t bytes) noexcept {
   const std::size_t first = log_.size() - 1 - followers;
   for (std::size_t i = first; i < log_.size(); ++i) {
     log_[i].shared_bytes = bytes;
-    if (i != first) log_[i].message->follows = next_packet_ - 1 - followers;
+    if (i == first) continue;
+    log_[i].message->follows = next_packet_ - 1 - followers;
+    log_[i].message->follower = log_[i].message->last_packet;
   }
 }
 
 std::vector<std::uint32_t> Sender::followers_of(std::uint32_t packet) const {
   std::vector<std::uint32_t> found;
   for (const auto& message : messages_)
-    if (message->follows == packet && packet != 0) found.push_back(message->first_packet);
+    if (message->follows == packet && packet != 0) found.push_back(message->follower);
   return found;
 }
 
-Sender::Piece Sender::send(Outgoing& message, Range bytes, std::uint64_t now_ns) {
-  const Piece piece = enter({&message, bytes, now_ns});
+Sender::Piece Sender::send(Outgoing& message, Range bytes, bool is_follower, std::uint64_t now_ns) {
+  const Piece piece =
+      enter({.message = &message, .bytes = bytes, .time_ns = now_ns, .is_follower = is_follower});
   if (message.needs_reservation()) {
     message.is_reserved = true;
     reserved_bytes_ += message.payload.size();
@@ -199,8 +247,9 @@ Sender::Piece Sender::send(Outgoing& message, Range bytes, std::uint64_t now_ns)
   }
   ++message.sent;
   message.begun = true;
-  probes_ -= std::min(probes_, 1u);
-  if (!message.lost.empty() || message.next < message.payload.size()) queue(message);
+  if (probes_ != 0 && !is_follower) --probes_;
+  if (message.is_chunk()) ++uncounted_chunks_;
+  if (message.has_bytes_to_send() && !message.is_stalled()) queue(message);
   if (sounds_ && datagram_bytes({&message, bytes}) > PathSize::kLeast) {
     sounds_ = false;
     to_sound_ = {&message, bytes};
@@ -209,7 +258,7 @@ Sender::Piece Sender::send(Outgoing& message, Range bytes, std::uint64_t now_ns)
 }
 
 // Numbers a packet, and counts it as in flight.
-Sender::Piece Sender::enter(const Sent& sent) {
+Sender::Piece Sender::enter(Sent sent) {
   if (next_packet_ == 0) {  // means: not numbered
     log_.push({});
     ++next_packet_;
@@ -217,8 +266,10 @@ Sender::Piece Sender::enter(const Sent& sent) {
   if (in_flight_bytes_ == 0) path_.capacity().note_idle();
   ++sent.message->in_flight;
   sent.message->last_packet = next_packet_;
-  in_flight_bytes_ += sent.bytes.to - sent.bytes.from + kOverhead;
-  pacer_.note_sent(sent.bytes.to - sent.bytes.from + kOverhead);
+  sent.header_bytes = static_cast<std::uint16_t>(
+      sent.is_follower ? sizeof(Frame) : head_bytes_ + sent.message->options_at(sent.bytes.from));
+  in_flight_bytes_ += sent.sent_bytes();
+  pacer_.note_sent(sent.sent_bytes());
   log_.push(sent);
   return {sent.message, next_packet_++, sent.bytes};
 }

@@ -19,6 +19,7 @@
 #include "sdk/core/engine/transport/path.hpp"
 #include "sdk/core/engine/transport/path_size.hpp"
 #include "sdk/core/engine/transport/windows.hpp"
+#include "sluice/wire/envelope.hpp"
 
 namespace sluice::agentlib {
 
@@ -30,11 +31,16 @@ class Sender {
     Range bytes;
     bool is_repeated = false;
   };
+  // What has become of the packets since the last call of pop_delivery().
+  struct Delivery {
+    std::uint32_t arrived_bytes = 0;
+    std::uint32_t lost_bytes = 0;
+  };
   using Arrived = std::vector<std::unique_ptr<Outgoing>>;
 
   // `head_bytes`: what a datagram has beside its piece.
   Sender(std::uint64_t first_transfer, std::uint32_t first_packet,
-         std::uint32_t head_bytes = kOverhead)
+         std::uint32_t head_bytes = kHeaderBytes)
       : numbers_(first_transfer), next_packet_(first_packet), head_bytes_(head_bytes) {}
 
   void set_head_bytes(std::uint32_t head_bytes) noexcept { head_bytes_ = head_bytes; }
@@ -50,24 +56,31 @@ class Sender {
   }
 
   // The next piece of at most `most` bytes, or nullopt if there is none or the window is full.
-  std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns);
+  // After has_follower(), the window does not apply, so that it never leaves a datagram half empty.
+  std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns, bool is_follower = false);
   // Returns whether the pacer delays the next datagram. If so, next_ns() includes the wait's end.
   bool waits_for_pacer(std::uint64_t now_ns) noexcept {
-    if (!path_.is_scaled() || probes_ != 0 || (ready_.empty() && waiting_.empty()) ||
+    if (!path_.is_scaled() || probes_ != 0 || has_sounding() ||
+        (ready_.empty() && waiting_.empty() && repairs_.empty()) ||
         pacer_.admits(path_.pacing_rate(), now_ns))
       return false;
     filled_until_ = next_packet_;
     return true;
   }
+  // Returns whether next() gives a short probe, which waits for nothing.
+  bool has_sounding() const noexcept { return to_sound_.message != nullptr; }
+  // See Path.
+  bool must_state_ack_delay() const noexcept { return path_.must_state_ack_delay(next_packet_); }
+  std::uint32_t state_ack_delay_us() noexcept { return path_.state_ack_delay_us(next_packet_); }
   // Whether next() would give a whole message that fits behind `first`, whose datagram has `used`
-  // of `most` bytes. Only messages that are sent for the first time share one.
+  // of `most` bytes. Messages share one when they are sent for the first time, and chunks also
+  // the second time.
   bool has_follower(const Piece& first, std::uint32_t used, std::uint32_t most,
                     std::uint64_t now_ns) const noexcept;
   // The last packet and so many before it are in one datagram, with `bytes` behind its first frame.
   void note_shared(std::uint32_t followers, std::uint32_t bytes) noexcept;
   // The packets that were in the datagram behind this one, as far as their messages are open.
   std::vector<std::uint32_t> followers_of(std::uint32_t packet) const;
-  bool may_send() const noexcept { return probes_ != 0 || path_.admits(in_flight_bytes_); }
   // Receivers take turns of several datagrams, which a router can then pass on as one packet, and
   // which are sealed with the same key. Counts a datagram, and returns whether it ends the turn.
   bool ends_turn(std::size_t datagram_bytes) noexcept {
@@ -118,6 +131,11 @@ class Sender {
   const PathSize& size() const noexcept { return size_; }
   // When a piece of any message was last acknowledged.
   std::uint64_t progress_ns() const noexcept { return progress_ns_; }
+  // Returns when a short probe was last acknowledged, or 0 if none was.
+  std::uint64_t sounded_ns() const noexcept { return sounded_ns_; }
+  // Returns whether the open messages need more than a datagram.
+  bool has_backlog() const noexcept { return open_bytes_ >= Path::kPiece; }
+  Delivery pop_delivery() noexcept { return std::exchange(delivery_, {}); }
   bool idle() const noexcept { return messages_.empty(); }
   const std::vector<std::unique_ptr<Outgoing>>& messages() const noexcept { return messages_; }
   std::uint64_t next_transfer() const noexcept { return numbers_.next(); }
@@ -126,7 +144,8 @@ class Sender {
   std::uint32_t next_packet() const noexcept { return next_packet_; }
 
  private:
-  static constexpr std::uint32_t kOverhead = 120;  // bytes that each piece counts in addition
+  static constexpr std::uint32_t kHeaderBytes = sizeof(Envelope) + sizeof(Frame);
+  static constexpr std::uint64_t kLongHoldNs = 10 * kNsPerSecond;
   static constexpr std::uint32_t kTurnBytes = 32 << 10;
 
   struct Sent {
@@ -134,7 +153,11 @@ class Sender {
     Range bytes;
     std::uint64_t time_ns = 0;
     bool is_sounding = false;        // see sound()
+    bool is_follower = false;        // Another packet precedes it in its datagram.
+    std::uint16_t header_bytes = 0;  // what it occupies beside its fragment
     std::uint32_t shared_bytes = 0;  // see note_shared(); 0: it had a datagram of its own
+
+    std::uint32_t sent_bytes() const noexcept { return bytes.to - bytes.from + header_bytes; }
   };
   // A packet whose bytes were sent again as a probe. A timeout does not mean that it is lost (RFC
   // 9002, 6.2), so its acknowledgement still counts.
@@ -184,13 +207,17 @@ class Sender {
     path_.capacity().note_idle();
     recovery_ = next_packet_;
   }
+  bool window_admits();
+  // Returns how many streams have a chunk in flight that fits into one datagram.
+  std::uint32_t count_thin_streams() const;
   void queue(Outgoing& message);
+  std::optional<Range> pop_unsent(Outgoing& message, std::uint32_t most);
   void begin_waiting();
   bool pass_lane(Outgoing& message, bool is_last_piece);
   void leave_lane(Outgoing& message);
   void begin_again_if_missing(Outgoing& message);
-  Piece send(Outgoing& message, Range bytes, std::uint64_t now_ns);
-  Piece enter(const Sent& sent);
+  Piece send(Outgoing& message, Range bytes, bool is_follower, std::uint64_t now_ns);
+  Piece enter(Sent sent);
   void settle(Sent& sent);  // it is no longer in flight
   void settle_all(const Outgoing& message);
   void lose(Sent& sent);
@@ -204,6 +231,8 @@ class Sender {
   void confirm(const Sent& probed, std::uint64_t now_ns);
   void find_losses(std::uint64_t now_ns);
   void probe(std::uint64_t now_ns);
+  bool probe_briefly();
+  void note_arrival(Outgoing& message, std::uint64_t now_ns);
   Piece sound(std::uint64_t now_ns);
   void forget_probed(const Outgoing& message);
   void note_loss(std::uint32_t packet, const Sent& sent);
@@ -212,6 +241,7 @@ class Sender {
   void forget_settled();
   Sent* find(std::uint32_t packet) noexcept;
   Outgoing* find_message(std::uint32_t packet) const noexcept;
+  bool follows_held_part(const Outgoing& part) const noexcept;
   void end_hold(Outgoing& message);
   void go_on_after(const Outgoing& part);
   bool is_complete(const Outgoing& m) const noexcept {
@@ -220,6 +250,7 @@ class Sender {
 
   std::vector<std::unique_ptr<Outgoing>> messages_;
   Fifo<Outgoing*> ready_;     // messages with something to send, in turns
+  Fifo<Outgoing*> repairs_;   // messages that were sent completely and had a loss; they go first
   Fifo<Outgoing*> waiting_;   // messages without a number yet
   Fifo<Outgoing*> deferred_;  // messages that wait because of must_wait(), in order
   std::map<Outgoing::Sequence, SequenceQueue> lanes_;
@@ -233,7 +264,10 @@ class Sender {
   std::vector<Suspect> suspects_;
   bool may_undo_ = false;             // all losses since Path::remember() may be false
   std::uint64_t reserved_bytes_ = 0;  // the size of the large messages that have begun to travel
+  std::uint64_t open_bytes_ = 0;      // the size of all messages, each with a datagram's header
   std::uint64_t progress_ns_ = 0;
+  std::uint64_t sounded_ns_ = 0;
+  Delivery delivery_;
   Sent to_sound_;                   // the long probe that sound() follows
   bool sounds_ = false;             // after the next long probe
   std::uint32_t highest_ = 0;       // packet that was acknowledged
@@ -241,11 +275,12 @@ class Sender {
   std::uint32_t in_flight_bytes_ = 0;
   std::uint32_t filled_until_ = next_packet_;  // The packets before it have filled the window.
   std::uint32_t turn_bytes_ = 0;
-  std::uint32_t recovery_ = 0;       // losses below this packet have been answered already
-  std::uint32_t probes_ = 0;         // packets that may be sent beyond the window
-  std::uint64_t held_ns_ = kNever;   // the first time at which a held message may go on
-  std::uint64_t timed_out_ns_ = 0;   // the last timeout
-  std::vector<Outgoing*> complete_;  // only during acknowledge()
+  std::uint32_t uncounted_chunks_ = 0;  // sent since window_admits() has counted the streams
+  std::uint32_t recovery_ = 0;          // losses below this packet have been answered already
+  std::uint32_t probes_ = 0;            // packets that may be sent beyond the window
+  std::uint64_t held_ns_ = kNever;      // the first time at which a held message may go on
+  std::uint64_t timed_out_ns_ = 0;      // the last timeout
+  std::vector<Outgoing*> complete_;     // only during acknowledge()
   Path path_;
   Pacer pacer_;
   PathSize size_;

@@ -17,7 +17,7 @@ void Sender::settle(Sent& sent) {
   Outgoing& message = *std::exchange(sent.message, nullptr);
   --message.in_flight;
   if (sent.is_sounding) --message.soundings;
-  in_flight_bytes_ -= sent.bytes.to - sent.bytes.from + kOverhead;
+  in_flight_bytes_ -= sent.sent_bytes();
 }
 
 void Sender::settle_all(const Outgoing& message) {
@@ -32,22 +32,25 @@ void Sender::lose(Sent& sent) {
   settle(sent);
   if (sent.is_sounding) return;
   message.lost.push_back(sent.bytes);
-  queue(message);
+  if (!std::exchange(message.queued, true)) repairs_.push(&message);
 }
 
 void Sender::note_loss(std::uint32_t packet, const Sent& sent) {
-  constexpr std::size_t kMostSuspects = 64;
+  constexpr std::size_t kMaxSuspects = 64;
   size_.lost(datagram_bytes(sent), sent.time_ns);
   if (suspects_.empty()) {
     path_.remember();
     may_undo_ = true;
   }
-  if (suspects_.size() < kMostSuspects) {
+  if (suspects_.size() < kMaxSuspects) {
     suspects_.push_back({packet, sent.time_ns});
   } else {
     may_undo_ = false;
   }
-  if (!path_.may_have_overflowed(sent.time_ns)) note_congestion(packet);
+  if (path_.overflows().explain(packet, sent.sent_bytes(), sent.time_ns)) return;
+  if (!sent.is_follower) path_.loss_rate().note_lost();
+  delivery_.lost_bytes += sent.sent_bytes();
+  note_congestion(packet);
 }
 
 // Learns from losses that prove false, and restores the window if all of them do.
@@ -69,7 +72,7 @@ void Sender::clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t
 
 void Sender::note_congestion(std::uint32_t packet) {
   if (packets_between(recovery_, packet) < 0 && recovery_ != 0) return;
-  path_.congested(was_full());
+  path_.congested(was_full(), path_.may_support_streams() ? count_thin_streams() : 0);
   recovery_ = next_packet_;
 }
 
@@ -83,6 +86,12 @@ Sender::Sent* Sender::find(std::uint32_t packet) noexcept {
   if (age == 0 || age > log_.size()) return nullptr;
   Sent& sent = log_[log_.size() - age];
   return sent.message == nullptr ? nullptr : &sent;
+}
+
+inline void Sender::note_arrival(Outgoing& message, std::uint64_t now_ns) {
+  message.heard_ns = progress_ns_ = now_ns;
+  if (message.is_stalled() && message.has_bytes_to_send()) queue(message);
+  message.holds = 0;
 }
 
 inline bool Sender::settle_acknowledged(std::size_t newest, std::uint64_t map,
@@ -100,14 +109,18 @@ inline bool Sender::settle_acknowledged(std::size_t newest, std::uint64_t map,
       continue;
     }
     ++packets;
+    if (!sent.is_follower) path_.loss_rate().note_arrived();
     size_.arrived(datagram_bytes(sent), sent.time_ns);
     settle(sent);
-    if (sent.is_sounding) continue;
-    message->heard_ns = progress_ns_ = now_ns;
-    message->holds = 0;
+    if (sent.is_sounding) {
+      sounded_ns_ = now_ns;
+      continue;
+    }
+    note_arrival(*message, now_ns);
     if (is_complete(*message)) complete_.push_back(message);
   }
   if (packets == 0) return has_gaps;
+  delivery_.arrived_bytes += before - in_flight_bytes_;
   if (path_.is_filled_by(before)) filled_until_ = next_packet_;
   path_.capacity().note_acknowledged(before - in_flight_bytes_, packets, was_full(), now_ns);
   path_.acknowledged(before - in_flight_bytes_, was_full());
@@ -172,7 +185,7 @@ void Sender::confirm(const Sent& probed, std::uint64_t now_ns) {
     if (log_[i].message == &message && is_copy(log_[i].bytes)) settle(log_[i]);
   path_.acknowledged(0, false);
   size_.arrived(datagram_bytes(probed), probed.time_ns);
-  message.heard_ns = progress_ns_ = now_ns;
+  note_arrival(message, now_ns);
   if (!was_complete && is_complete(message)) complete_.push_back(&message);
 }
 
@@ -186,7 +199,11 @@ void Sender::find_losses(std::uint64_t now_ns) {
     Sent& sent = log_[i];
     if (sent.message == nullptr) continue;
     const std::uint64_t due_ns = sent.time_ns + path_.loss_delay_ns();
-    if ((packets_between(packet, highest_) < kReordered || path_.reorders()) && now_ns < due_ns) {
+    // A small chunk is cheap to repeat, and its reader waits, so one later packet is enough.
+    const bool is_cheap =
+        sent.message->is_chunk() && sent.message->payload.size() < PathSize::kLeast;
+    if ((packets_between(packet, highest_) < (is_cheap ? 1 : kReordered) || path_.reorders()) &&
+        now_ns < due_ns) {
       loss_ns_ = std::min(loss_ns_, due_ns);
       continue;
     }
@@ -194,7 +211,7 @@ void Sender::find_losses(std::uint64_t now_ns) {
     lose(sent);
   }
   forget_settled();
-  if (!size_.narrow(now_ns)) return;
+  if (!size_.narrow(path_.is_crowded(), now_ns)) return;
   path_.congestion().restart();
   recovery_ = next_packet_;
 }
@@ -211,6 +228,8 @@ bool Sender::advance(std::uint64_t now_ns) {
     for (const auto& message : messages_) {
       if (message->hold_ns > now_ns) {
         held_ns_ = std::min(held_ns_, message->hold_ns);
+      } else if (message->hold_ns > 1 && follows_held_part(*message)) {
+        hold(*message, kLongHoldNs, now_ns);
       } else if (message->hold_ns != 0) {
         end_hold(*message);
       }
@@ -222,21 +241,44 @@ bool Sender::advance(std::uint64_t now_ns) {
   return true;
 }
 
-// Sends the two oldest packets again, whatever the window allows (RFC 9002, 6.2.4).
+// Long probes would add to an overload, and are wasted on a dead peer. This sends a sounding for
+// the oldest packet instead, whose acknowledgement shows what is lost. Returns false if that packet
+// is short anyway.
+bool Sender::probe_briefly() {
+  for (std::size_t i = 0; i < log_.size(); ++i) {
+    if (log_[i].message == nullptr || !log_[i].is_sounding) continue;
+    settle(log_[i]);
+    size_.note_outage(timed_out_ns_);
+  }
+  forget_settled();
+  if (log_.empty() ||
+      datagram_bytes({log_.front().message, log_.front().bytes}) <= PathSize::kLeast)
+    return false;
+  sounds_ = false;
+  to_sound_ = log_.front();
+  return true;
+}
+
+// Sends the two oldest packets again, whatever the window allows (RFC 9002, 6.2.4). Chunks that
+// have shared their datagrams go with them.
 void Sender::probe(std::uint64_t now_ns) {
-  constexpr std::size_t kMostProbed = 64;  // an acknowledgement tells of no more
+  constexpr std::size_t kMaxProbed = 64;  // an acknowledgement tells of no more
+  constexpr std::uint32_t kMaxLongProbes = 4;
   timed_out_ns_ = now_ns;
   path_.timed_out();
-  sounds_ = path_.tries() >= 2;
   probes_ = 0;  // those left over were for messages that have ended
+  if ((path_.is_crowded() || path_.tries() > kMaxLongProbes) && probe_briefly()) return;
+  sounds_ = path_.tries() >= 2;
   std::uint32_t packet = next_packet_ - static_cast<std::uint32_t>(log_.size());
-  for (std::size_t i = 0; i < log_.size() && probes_ < 2; ++i, ++packet) {
+  for (std::size_t i = 0; i < log_.size(); ++i, ++packet) {
     Sent& sent = log_[i];
     if (sent.message == nullptr) continue;
+    const bool goes_along = probes_ != 0 && sent.is_follower && sent.message->is_chunk();
+    if (probes_ == 2 && !goes_along) break;
     if (!sent.is_sounding) {
-      if (probed_.size() == kMostProbed) probed_.erase(probed_.begin());
+      if (probed_.size() == kMaxProbed) probed_.erase(probed_.begin());
       probed_.push_back({sent, packet});
-      ++probes_;
+      if (!goes_along) ++probes_;
     }
     lose(sent);
   }

@@ -1,4 +1,5 @@
-// The part of the Sender that handles refused packets, paused messages and restarts of the receiver.
+// The part of the Sender that handles refused packets, paused messages and restarts of the
+// receiver.
 #include <algorithm>
 #include <utility>
 
@@ -35,7 +36,13 @@ Outgoing* Sender::deny(std::uint32_t packet, bool congested) {
     *tracked = 0;
     ++message->denied;
   }
-  if (sent != nullptr) lose(*sent);
+  if (sent != nullptr && sent->is_sounding) {
+    // No acknowledgement will show what has become of the packets that it was sent for.
+    for (std::size_t i = 0; i < log_.size(); ++i)
+      if (log_[i].message == message) lose(log_[i]);
+  } else if (sent != nullptr) {
+    lose(*sent);
+  }
   if (message->proof_due_ns != kNever) begin_again_if_missing(*message);
   forget_settled();
   return message;
@@ -48,24 +55,34 @@ void Sender::hold(Outgoing& message, std::uint64_t wait_ns, std::uint64_t now_ns
 
 void Sender::hold_longer(Outgoing& message, std::uint64_t now_ns) {
   constexpr std::uint64_t kFirstNs = 10 * kNsPerMs;
-  constexpr std::uint8_t kMostTimes = 6;
+  constexpr std::uint8_t kMaxTimes = 6;
   if (now_ns < message.hold_ns) return;  // several packets of one burst were refused
-  hold(message, kFirstNs << message.holds, now_ns);
-  message.holds = std::min<std::uint8_t>(message.holds + 1, kMostTimes);
+  // Long pauses end together, because advance() then looks at all messages.
+  const std::uint64_t wait_ns = kFirstNs << message.holds;
+  const bool is_long = message.holds == kMaxTimes && message.is_chunk();
+  hold(message, wait_ns - (is_long ? now_ns % (wait_ns / 4) : 0), now_ns);
+  message.holds = std::min<std::uint8_t>(message.holds + 1, kMaxTimes);
 }
 
 void Sender::hold_part(Outgoing& part, std::uint64_t now_ns) {
-  constexpr std::uint64_t kLongNs = 10 * kNsPerSecond;
-  const bool is_first = std::ranges::none_of(messages_, [&](const auto& other) {
-    return other->part < part.part && other->is_beside(part);
-  });
-  is_first ? hold_longer(part, now_ns) : hold(part, kLongNs, now_ns);
+  const bool is_first =
+      !follows_held_part(part) && std::ranges::none_of(messages_, [&](const auto& other) {
+        return other->part < part.part && other->is_beside(part);
+      });
+  is_first ? hold_longer(part, now_ns) : hold(part, kLongHoldNs, now_ns);
   if (part.kind == FrameKind::kPiece) held_parts_[{part.sequence(), part.part}] = &part;
+}
+
+bool Sender::follows_held_part(const Outgoing& part) const noexcept {
+  if (!part.is_chunk()) return false;
+  auto before = held_parts_.lower_bound({part.sequence(), part.part});
+  return before != held_parts_.begin() && (--before)->first.first == part.sequence() &&
+         before->second->hold_ns != 0;
 }
 
 void Sender::end_hold(Outgoing& message) {
   message.hold_ns = 0;
-  if (!message.lost.empty() || message.next < message.payload.size()) queue(message);
+  if (message.has_bytes_to_send()) queue(message);
 }
 
 // Each part that has arrived lets two others go on, so few are sent in vain.
