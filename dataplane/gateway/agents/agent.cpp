@@ -4,9 +4,9 @@
 #include <algorithm>
 
 #include "dataplane/gateway/agents/pubsub_calls.hpp"
+#include "sdk/core/engine/common/replica_tag.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
-#include "sluice/base/stand_in.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -76,8 +76,11 @@ ClientAgent::ClientAgent(std::shared_ptr<Account> account, std::uint16_t port,
       id_(driver_.session().identity().id),
       until_ns_(now_ns() + kOpeningNs),
       timer_(pool_.clock(), [this] { touch(); }) {
-  if (const Id replica = replica_id(id_, session().identity().name); replica != id_)
-    engine().options().replica_tag = load<Big32>(replica.bytes.data()).get();
+  engine().options().may_move = is_own_;
+  if (const std::string& name = session().identity().name; !options.stands_in_for.empty()) {
+    engine().options().replica_tag =
+        agentlib::tag_of(id_of_name(name.substr(0, name.rfind('/') + 1) + options.stands_in_for));
+  }
   if (!options.takes_over) return;
   session().announce_arrival();
   engine().options().broadcasts_from_ns = now_ns();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "dataplane/gateway/agents/agent.hpp"
+#include "sluice/base/stand_in.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -80,7 +81,7 @@ void FrameClient::send_ready(std::uint32_t call) {
   if (supports_revision_ && authentication_.agent().session().invites_return())
     json.member("failback", true);
   if (supports_revision_) json.member("hands_over", true);
-  if (authentication_.agent().engine().options().replica_tag != 0 &&
+  if (replica_id(identity.id, identity.name) != identity.id &&
       authentication_.agent().session().selectors().merges_stand_ins())
     json.member("holds_subscriptions", true);
   send(Kind::kReady, call, json.take());

@@ -101,6 +101,8 @@ namespace busy_type {
 // all the same. `next` is the number of its waiting messages, or kStalledQueue.
 inline constexpr std::uint16_t kKeepsTurn = 1;
 inline constexpr std::uint16_t kLeaving = 2;  // it is no member any more
+// The sender is another agent of the same client. Only a frame with a replica tag gets this answer.
+inline constexpr std::uint16_t kOwnMessage = 3;
 }  // namespace busy_type
 inline constexpr std::uint32_t kStalledQueue = UINT32_MAX;
 
@@ -146,7 +148,9 @@ struct Frame {
   Big32 next;
   // Low half of the receiver's incarnation to which `next` and `map` belong; 0: not known yet.
   Big32 heard;
-  Big64 map;  // bit n: packet next-1-n has arrived
+  // Bit n: packet next-1-n has arrived. In a frame to a capability, the high half has the replica
+  // tag of a gateway client, or 0.
+  Big64 map;
   // The message. Transfers are counted per peer. Those with the highest bit are counted per sender
   // and belong to calls to a capability. In an acknowledgement, it is the allowance: the bytes that
   // may be in transit to its sender beyond `credit`. Earlier releases leave it at 0.

@@ -84,6 +84,10 @@ class MessageView : public FrameView {
   std::uint32_t age_ms() const noexcept { return raw().next.get() - 1; }
   // Returns the age rounded up, or 0 if it is unknown.
   std::uint32_t max_age_ms() const noexcept { return raw().next.get(); }
+  // Applies to frames to a capability. Returns the tag of a gateway client, or 0.
+  std::uint32_t replica_tag() const noexcept {
+    return static_cast<std::uint32_t>(raw().map.get() >> 32);
+  }
 };
 
 class OfferView : public MessageView {
@@ -174,8 +178,9 @@ class AcceptView : public FrameView {
 struct BusyAnswer {
   // The agent has room, but the message must wait for a handler or for the agent's successor.
   bool is_at_work = false;
-  bool is_leaving = false;  // The agent is shutting down, or has withdrawn the capability.
-  bool has_ticket = false;  // The message has a position in the agent's queue.
+  bool is_leaving = false;      // The agent is shutting down, or has withdrawn the capability.
+  bool has_ticket = false;      // The message has a position in the agent's queue.
+  bool is_own_message = false;  // The agent belongs to the same client as the caller.
   // With a ticket, this is the number of waiting messages, or kStalledQueue.
   std::uint32_t queue_length = 0;
 
@@ -206,6 +211,7 @@ class RefusalView : public FrameView {
     return {.is_at_work = raw().size.get() == kAtWorkSize,
             .is_leaving = type == busy_type::kLeaving,
             .has_ticket = type == busy_type::kKeepsTurn,
+            .is_own_message = type == busy_type::kOwnMessage,
             .queue_length = raw().next.get()};
   }
   // Applies to kDenied and kNoKey. Returns a denied_type, or 0.

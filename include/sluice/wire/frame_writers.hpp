@@ -51,6 +51,10 @@ class MessageWriter : public HeaderWriter {
   void set_message_bytes(std::uint32_t bytes) noexcept { raw().size.set(bytes); }
   void set_timeout_ms(std::uint32_t ms) noexcept { raw().extra.set(ms); }
   void set_age_ms(std::uint32_t ms) noexcept { raw().next.set(ms + 1); }
+  // Call this after set_unaddressed_features(), which clears the tag.
+  void add_replica_tag(std::uint32_t tag) noexcept {
+    raw().map.set(raw().map.get() | std::uint64_t{tag} << 32);
+  }
 };
 
 class OfferWriter : public MessageWriter {

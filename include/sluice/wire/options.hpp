@@ -20,8 +20,9 @@ enum class OptionKind : std::uint8_t {
   kWelcome = 3,  // It is the second message of that handshake.
   kTrace = 4,    // See trace_context.hpp.
   kTraceState = 5,
-  kJob = 6,      // See job_option.hpp.
-  kStandIn = 7,  // See stand_in_option.hpp.
+  kJob = 6,         // See job_option.hpp.
+  kStandIn = 7,     // See stand_in_option.hpp.
+  kReplicaTag = 8,  // See replica_tag.hpp.
 };
 
 // This is the layout of kHello and kWelcome, and of the first half of kSeal.

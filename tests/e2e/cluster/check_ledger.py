@@ -69,18 +69,16 @@ def broadcast_violations(ledger, message):
         yield unexplained(ledger, "lost")
 
 
-def may_handle(message, process, time):
+def may_handle(message, process):
     if message.is_record and not process.id:  # It was killed before it could record its topics.
         return True
-    # A moving client and its stand-in are two agents, so each can receive the other's messages to a capability.
-    return message.is_for(process) or (
-        bool(message.handler) and process is message.sender and process.has_stand_in(message.began, time))
+    return message.is_for(process)
 
 
 def message_violations(ledger, message, seal):
     if runs_too_often(ledger, message):
         yield "handled too often"
-    if not all(may_handle(message, ledger.processes[run["process"]], run["time"]) for run in message.runs):
+    if not all(may_handle(message, ledger.processes[run["process"]]) for run in message.runs):
         yield "handled by the wrong agent"
     if not all(run["intact"] for run in message.runs):
         yield "damaged"

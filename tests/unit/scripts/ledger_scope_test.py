@@ -235,13 +235,13 @@ class Receivers(LedgerTest):
         self.call("request", "@turn", [SENDER])
         self.expect(*[WRONG_AGENT] * 4)
 
-    def test_a_client_gets_its_own_message_only_while_it_has_a_stand_in(self):
+    def test_a_client_must_not_get_its_own_message_even_through_a_stand_in(self):
         for sender in "stand-in", "node":
             call = self.begin("request", "@turn", sender=CLIENT)
             self.handle(call, [CLIENT], sender=sender)
             self.add("succeeded", CLIENT, call=call)
             self.now += 20
-        self.expect(WRONG_AGENT)
+        self.expect(WRONG_AGENT, WRONG_AGENT)
 
     def test_a_broadcast_has_the_reply_of_each_healthy_replica(self):
         for _ in range(2):

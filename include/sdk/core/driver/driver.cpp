@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "sdk/core/engine/common/replica_tag.hpp"
 #include "sdk/core/engine/common/stand_in_option.hpp"
 #include "sluice/wire/terms.hpp"
 
@@ -92,7 +93,9 @@ Status Driver::post(const Target& to, Bytes payload, std::uint16_t type, std::ui
                     " bytes; for longer messages, use 'send' or 'request' instead of 'post'");
   }
   engine_.count_post(options, now_ns);
-  if (engine_.sealing().mode == Seal::kRequired) {
+  // A post that has no room for a stand-in's tag travels as a call, like an encrypted one.
+  if (engine_.sealing().mode == Seal::kRequired ||
+      payload.size() + post_tag_bytes(engine_.options(), to.capability) > most) {
     const std::uint64_t lifetime_ns = options.lifetime_ms * kNsPerMs;
     engine_.submit_post({.to = to,
                          .payload = Payload::copy(payload),

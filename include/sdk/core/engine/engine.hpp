@@ -33,7 +33,7 @@ class Engine {
     if (options.parent == 0) return caller_.calls().submit(std::move(options), now_ns);
     return nested_calls_.submit(server_.requests(), std::move(options), now_ns);
   }
-  // Like submit(), for a post that must be encrypted.
+  // Like submit(), for a post that must be encrypted or does not fit into one datagram.
   void submit_post(CallOptions&& options, std::uint64_t now_ns);
   // Returns a plaintext post, which the user of the engine sends itself.
   Datagram post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,

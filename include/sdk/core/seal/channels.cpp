@@ -243,9 +243,11 @@ void Channels::handle_offer(const Datagram::Head& head, std::uint64_t now_ns) {
 // An offer proves nothing, so it can cause only answers to the agent at the channel's other end.
 void Channels::pass_offer(Datagram::Head head, const Channel& channel, std::uint64_t now_ns) {
   constexpr std::uint32_t kJumbo = 0xffU << agent_feature::kJumboShift;
+  const std::uint32_t tag = MessageView(head.view()).replica_tag();
   OfferWriter offer(head.frame);
   offer.set_packet(0);
   offer.set_unaddressed_features(channel.features | (head.view().features() & kJumbo));
+  offer.add_replica_tag(tag);
   engine_.take_judged({head.envelope, bytes_of_frame(head), channel.caller.get()}, now_ns);
 }
 

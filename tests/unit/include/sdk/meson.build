@@ -12,7 +12,7 @@ test('agent_session', executable('agent_session_test', 'session_changes_test.cpp
   'standing_test.cpp', 'noise_test.cpp', 'sealing_test.cpp', 'sealing_input_test.cpp', 'cipher_test.cpp',
   'call_counts_test.cpp', 'call_reporter_test.cpp', 'traces_test.cpp', 'records_test.cpp', 'jobs_test.cpp',
   'handover_test.cpp', 'publisher_test.cpp', 'client_rules_test.cpp', 'record_order_test.cpp', 'rotation_test.cpp',
-  'selector_changes_test.cpp', 'record_moves_test.cpp',
+  'selector_changes_test.cpp', 'record_moves_test.cpp', 'own_message_test.cpp',
   dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120)
 if not get_option('agent-only')

@@ -80,6 +80,7 @@ struct Attempts {
   std::uint32_t rejections = 0;
   std::uint32_t free_rejections = 0;          // This many do not count against the retry limit.
   std::uint32_t quick_rejections = 0;         // This many do not lengthen the back-off.
+  std::uint32_t own_answers = 0;              // This many offers reached the caller's own client.
   NoticeReason notice = NoticeReason::kNone;  // the latest report of a router
   bool was_busy = false;                      // The latest agent had no capacity.
   bool may_have_run = false;                  // A handler may have started in an earlier attempt.

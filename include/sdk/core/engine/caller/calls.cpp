@@ -101,7 +101,7 @@ void Calls::begin(Call& call, std::uint64_t now_ns) {
   const CallOptions& given = call.options;
   call.attempts.started_ns = now_ns;
   const bool is_direct =
-      inputs_.sealing.mode == Seal::kOff && !call.upload &&
+      inputs_.sealing.mode == Seal::kOff && !call.upload && !given.is_post &&
       (given.to.all || (call.has(SLUICE_REPEATABLE) && !call.attempts.may_have_run &&
                         offers_.fits_whole(call, now_ns)));
   if (given.to.all) {

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "sdk/core/engine/caller/callee.hpp"
+#include "sdk/core/engine/common/replica_tag.hpp"
 #include "sluice/base/stand_in.hpp"
 
 namespace sluice::agentlib {
@@ -28,13 +29,11 @@ bool FanOut::claim_program(const Peer& member) {
   Program claimed{
       .member = member.id(), .replica = std::nullopt, .tag = callee_of(member).replica_tag};
   if (member.identity()) claimed.replica = replica_id(member.id(), member.identity()->name);
-  const auto tag_of = [](const Program& one) {
-    return one.tag != 0 ? one.tag : load<Big32>(one.member.bytes.data()).get();
-  };
+  const auto tag = [](const Program& one) { return one.tag != 0 ? one.tag : tag_of(one.member); };
   const auto known = std::ranges::find_if(programs_, [&](const Program& one) {
     if (one.member == claimed.member) return true;
     if (one.replica || claimed.replica) return one.replica == claimed.replica;
-    return (one.tag != 0 || claimed.tag != 0) && tag_of(one) == tag_of(claimed);
+    return (one.tag != 0 || claimed.tag != 0) && tag(one) == tag(claimed);
   });
   if (known != programs_.end()) return known->member == member.id();
   programs_.push_back(claimed);

@@ -4,9 +4,19 @@
 #include <utility>
 #include <vector>
 
-#include "sdk/core/engine/caller/post_writer.hpp"
+#include "sdk/core/engine/caller/substitute_key.hpp"
+#include "sdk/core/engine/common/replica_tag.hpp"
 
 namespace sluice::agentlib {
+namespace {
+
+// Adds as much of the trace context to a complete datagram as fits into `room` bytes.
+void add_trace(FrameWriter& writer, Datagram& out, const TraceContext& trace, std::size_t room) {
+  const std::size_t bytes = trace_option_bytes(trace, room);
+  if (bytes != 0) write_trace_options(writer.insert_options(out, bytes), trace);
+}
+
+}  // namespace
 
 std::vector<Call*> OfferSender::offered_to(const Id& agent) const {
   std::vector<Call*> calls;
@@ -30,8 +40,9 @@ void OfferSender::enqueue(Call& call, std::uint64_t now_ns) {
   // Every replica that gets a whole request runs it, so only ordinary offers are repeated. They can
   // also be shorter, and can spill over to replicas that are not preferred.
   const bool is_unanswered = std::exchange(offer.may_have_arrived, true);
-  if (offer.is_direct && (is_unanswered || call.attempts.was_busy ||
-                          inputs_.sealing.mode != Seal::kOff || !fits_whole(call, now_ns))) {
+  if (offer.is_direct &&
+      (is_unanswered || call.attempts.was_busy || call.attempts.own_answers != 0 ||
+       inputs_.sealing.mode != Seal::kOff || !fits_whole(call, now_ns))) {
     withdraw(call, nullptr);
     call.attempts.may_have_run |= is_unanswered;
     if (is_unanswered) open_.supersede(call);
@@ -128,11 +139,13 @@ bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
   describe(call, out.head, now_ns);
   Envelope& e = out.head.envelope;
   if (call.options.to.capability) e.flags |= message_flag::kCapability;
+  if (call.options.to.capability && inputs_.options.may_move)
+    MessageWriter(out.head.frame).add_replica_tag(own_tag(inputs_.options));
   if (call.is<FanOut>()) e.flags |= message_flag::kAllMembers;
   e.payload_length.set(static_cast<std::uint16_t>(sizeof(Frame) + out.body.size()));
   // In messages to one agent, this field is the packet number, and an offer has none.
   if (call.options.to.capability) e.sequence.set(static_cast<std::uint32_t>(offer->transfer));
-  // The key of a conversation never changes: only its owner may get the message. Other messages of
+  // The key of a conversation changes only if the caller is its owner. Other messages of
   // an agent share one key, which changes to reach another member if one is busy or silent.
   constexpr std::uint64_t kSpread = 0x9e3779b97f4a7c15;
   constexpr std::uint64_t kFaithfulNs = 350 * kNsPerMs;
@@ -140,9 +153,11 @@ bool OfferSender::write(Call& call, Datagram& out, std::uint64_t now_ns) {
       now_ns >= call.attempts.started_ns + kFaithfulNs + 2 * inputs_.router.cluster_round_trip_ns;
   const std::uint32_t changes =
       call.attempts.rejections + (is_silent ? (std::max(offer->unanswered, 1u) - 1) / 3 : 0);
-  e.routing_key.set(call.options.conversation != 0
-                        ? call.options.conversation
-                        : load<Big64>(inputs_.options.self.bytes.data()).get() + kSpread * changes);
+  const std::uint64_t key =
+      call.options.conversation != 0
+          ? call.options.conversation
+          : load<Big64>(inputs_.options.self.bytes.data()).get() + kSpread * changes;
+  e.routing_key.set(substitute_key(key, call.attempts.own_answers));
   // A notice repeats only the envelope, and a content rule may reject just one of several offers.
   if (call.is<Connecting>())
     e.routing_key.set(offer->transfer << 32 | static_cast<std::uint32_t>(e.routing_key.get()));

@@ -3,12 +3,9 @@
 #include <algorithm>
 #include <bit>
 
-namespace sluice::agentlib {
+#include "sdk/core/engine/common/replica_tag.hpp"
 
-void add_trace(FrameWriter& writer, Datagram& out, const TraceContext& trace, std::size_t room) {
-  const std::size_t bytes = trace_option_bytes(trace, room);
-  if (bytes != 0) write_trace_options(writer.insert_options(out, bytes), trace);
-}
+namespace sluice::agentlib {
 
 Datagram PostWriter::post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
                           const PostOptions& options) {
@@ -31,10 +28,16 @@ Datagram PostWriter::post(const Target& to, Bytes payload, std::uint16_t type, s
                            ms == 0 ? 0 : static_cast<std::uint8_t>(std::bit_width(ms - 1) + 1));
   if (options.is_recorded) e.flags |= message_flag::kTrace;
   const std::size_t max_payload = transport_.size_limit().datagram_bytes() - kEnvelopeBytes;
-  if (options.trace && payload.size() < max_payload) {
-    transport_.writer().release_buffers();  // a program may post for long without any input
-    add_trace(transport_.writer(), out, *options.trace, max_payload - payload.size());
-  }
+  const std::size_t tag_bytes = post_tag_bytes(inputs_.options, to.capability);
+  const std::size_t room = max_payload - std::min(max_payload, payload.size() + tag_bytes);
+  const std::size_t trace_bytes = options.trace ? trace_option_bytes(*options.trace, room) : 0;
+  if (trace_bytes + tag_bytes == 0) return out;
+  transport_.writer().release_buffers();  // a program may post for long without any input
+  const auto header = transport_.writer().insert_options(out, trace_bytes + tag_bytes);
+  if (options.trace && trace_bytes != 0)
+    write_trace_options(header.first(trace_bytes), *options.trace);
+  if (tag_bytes != 0)
+    store(&header[trace_bytes], ReplicaTagOption{.tag = Big32(inputs_.options.replica_tag)});
   return out;
 }
 

@@ -10,16 +10,14 @@
 
 namespace sluice::agentlib {
 
-// Adds as much of the trace context to a complete datagram as fits into `room` bytes.
-void add_trace(FrameWriter& writer, Datagram& out, const TraceContext& trace, std::size_t room);
-
 class PostWriter {
  public:
   PostWriter(const EngineInputs& inputs, Counters& tally, PeerTransport& transport)
       : inputs_(inputs), tally_(tally), transport_(transport) {}
 
   // Returns the datagram for the driver to send, and counts it as sent. The payload must fit into
-  // one datagram. Adding a trace context invalidates the bodies of earlier datagrams.
+  // one datagram with post_tag_bytes(). Adding an option invalidates the bodies of earlier
+  // datagrams.
   Datagram post(const Target& to, Bytes payload, std::uint16_t type, std::uint64_t now_ns,
                 const PostOptions& options);
 

@@ -86,6 +86,7 @@ bool ReplicaSelector::handle_refusal(Peer& peer, RefusalView refusal, std::uint6
   if (call == nullptr) return false;
   if (!authorize(*call, peer)) return true;
   const bool is_busy = refusal.reason() == RefuseReason::kBusy;
+  if (is_busy && refusal.busy().is_own_message) return skip_own_agent(*call, now_ns), true;
   if (handle_targeted_answer(*call, peer)) {  // The offers through the router continue as before.
     if (is_busy && refusal.busy().has_ticket)
       call->as<ReplicaSelection>()->note_occupied(peer.id(), refusal.busy().queue_length);
@@ -110,6 +111,26 @@ bool ReplicaSelector::handle_refusal(Peer& peer, RefusalView refusal, std::uint6
   reply.reason = failure.reason;
   reply.problem = std::move(failure.text);
   return true;
+}
+
+void ReplicaSelector::skip_own_agent(Call& call, std::uint64_t now_ns) {
+  constexpr std::uint32_t kQuickOffers = 32;
+  Attempts& attempts = call.attempts;
+  Offer& offer = *call.offer();
+  if (call.is<ReplicaSelection>()) {
+    // A second answer for the same key must not skip the substitute.
+    if (!std::exchange(offer.may_have_arrived, false)) return;
+    if (++attempts.own_answers < kQuickOffers) {
+      offer.unanswered = 0;
+      offer.due_ns = now_ns;
+      return calls_.update(call, now_ns);
+    }
+  }
+  if (attempts.was_busy) return;  // There is another replica.
+  call.options.is_member = true;
+  attempts.notice = NoticeReason::kUnknownDestination;
+  if (attempts.missing_ns == 0) attempts.missing_ns = now_ns;
+  calls_.update(call, now_ns);
 }
 
 bool ReplicaSelector::pass_over(Call& call, Peer& replica, std::uint64_t now_ns) {

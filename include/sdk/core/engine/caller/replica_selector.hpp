@@ -45,6 +45,9 @@ class ReplicaSelector {
   bool note_hello(const Id& from, std::uint64_t offer, const char* problem);
 
  private:
+  // Handles an offer that has reached another agent of the same client. The next offers follow at
+  // once with other keys. If they find nobody else, the caller counts as the only replica.
+  void skip_own_agent(Call& call, std::uint64_t now_ns);
   // If the call's observer does not admit the replica, treats it as busy and returns true.
   bool pass_over(Call& call, Peer& replica, std::uint64_t now_ns);
   // Handles a busy answer to an offer, which is then repeated with a back-off. Occupied handlers

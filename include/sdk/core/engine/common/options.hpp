@@ -63,6 +63,8 @@ struct EngineOptions {
   // bytes of its replica_id() in accept frames, so that the client gets a broadcast only once.
   // Other agents have 0.
   std::uint32_t replica_tag = 0;
+  // The agent is or may get a stand-in, so its offers state its tag; see replica_tag.hpp.
+  bool may_move = false;
   // The instance of the same service that this agent stands in for, if its name does not say that.
   std::string stands_in_for = {};
   // The Driver sets these for a stand-in; see stand_in_option.hpp.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sdk/core/engine/common/replica_tag.hpp"
 #include "sdk/core/engine/common/tool_call.hpp"
 
 namespace sluice::agentlib {
@@ -41,7 +42,7 @@ void Gatekeeper::handle_offer(Peer& peer, const Received& in, OfferView frame,
   const std::uint32_t size = frame.message_bytes();
   const bool is_to_capability =
       (in.envelope.flags & message_flag::kCapability) != 0 || frame.is_targeted();
-  if (ignores_broadcast(in.envelope, frame, now_ns)) return;
+  if (refuse_if_own(peer, in, frame) || ignores_broadcast(in.envelope, frame, now_ns)) return;
   if (is_to_capability && refuse_if_withdrawn(peer, in, frame, now_ns)) return;
   history.routes_tools |= tool_call::is_routed(frame);
   if (const auto why = is_to_capability ? denial_by(access_, in, frame) : 0)
@@ -140,6 +141,13 @@ void Gatekeeper::set_withdrawn(std::uint64_t capability, bool is_withdrawn, std:
   }
 }
 
+bool Gatekeeper::refuse_if_own(const Peer& peer, const Received& in, MessageView frame) {
+  if (!is_own_message(inputs_.options, in.envelope, frame)) return false;
+  transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedOther,
+                               busy_type::kOwnMessage);
+  return true;
+}
+
 bool Gatekeeper::refuse_if_withdrawn(const Peer& peer, const Received& in, MessageView frame,
                                      std::uint64_t now_ns) {
   if (now_ns >= withdrawn_until_ns_ || !withdrawn_.contains(addressed(in.envelope) >> 8) ||
@@ -155,7 +163,7 @@ bool Gatekeeper::refuse_if_withdrawn(const Peer& peer, const Received& in, Messa
 
 bool Gatekeeper::admits(Peer& peer, const Received& in, FragmentView frame, std::uint64_t now_ns) {
   AdmissionHistory& history = requester_of(peer).history;
-  if (ignores_broadcast(in.envelope, frame, now_ns)) return false;
+  if (refuse_if_own(peer, in, frame) || ignores_broadcast(in.envelope, frame, now_ns)) return false;
   if (!withdrawn_.empty() && refuse_if_withdrawn(peer, in, frame, now_ns)) return false;
   if (const std::uint16_t why = denial_by(access_, in, frame))
     return transport_.refusals().deny(peer.id(), frame, why), false;

@@ -61,6 +61,8 @@ class Gatekeeper {
   void complete_refusal(RefusalWriter refusal) const noexcept;
 
  private:
+  // Returns whether it has refused the frame; see is_own_message().
+  bool refuse_if_own(const Peer& peer, const Received& in, MessageView frame);
   // Returns whether it has refused the frame; see set_withdrawn().
   bool refuse_if_withdrawn(const Peer& peer, const Received& in, MessageView frame,
                            std::uint64_t now_ns);

@@ -3,9 +3,12 @@
 #include <algorithm>
 #include <utility>
 
+#include "sdk/core/engine/common/replica_tag.hpp"
+
 namespace sluice::agentlib {
 
 void PostReceiver::handle_post(const Received& in) {
+  if (is_own_post(inputs_.options, in)) return;
   const std::size_t size = in.payload.size();
   if (inputs_.now_ns >= drain_.posts_until_ns && !drain_.has_successor)
     return tally_.lose(Counter::kDroppedClosing);
@@ -40,6 +43,7 @@ void PostReceiver::handle_mirrored(Received in) {
   if (frame.kind() != FrameKind::kPiece && !is_capability_offer) return;
   in.payload = in.payload.subspan(sizeof frame);
   const MessageView message{FrameView(frame)};
+  if (is_own_message(inputs_.options, in.envelope, message)) return;
   in.envelope.message_type.set(message.has_records() ? 0 : message.message_type());
   handle_post(in);
 }

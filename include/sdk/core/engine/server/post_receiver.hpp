@@ -19,7 +19,7 @@ class PostReceiver {
 
   // Handles a datagram from sluice_post(), or from a program that does not use this library. It is
   // queued as an unconfirmed one-way message, unless a shutdown, an access list or a lack of room
-  // drops it.
+  // drops it. A moving client's own post to a capability is ignored.
   void handle_post(const Received& in);
   // Delivers a copy that a router's rule has made as a post. Another agent answers the original.
   // Only fragments and offers to a capability are delivered, each by itself and without its frame.
