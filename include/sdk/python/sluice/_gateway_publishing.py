@@ -19,6 +19,7 @@ from ._trace_context import TraceContext
 
 _BATCH_RECORDS, _BATCH_BYTES = 1000, 1 << 20
 _OPEN_BATCHES = 2
+_MAX_UNSETTLED = 1000  # An older gateway settles batches only with a flush.
 
 
 class Publishing(Asking):
@@ -113,6 +114,9 @@ class Publishing(Asking):
         if call.lane is self._records and connection.is_recent:
             if call.id in self._batches:
                 self._unsettled[call.id], call.fields["batch"] = self._batches[call.id], call.id
+                if len(self._unsettled) > _MAX_UNSETTLED + len(self._batches):
+                    records = self._unsettled.popitem(last=False)[1]
+                    self._unsettled[next(iter(self._unsettled))] += records
             elif call.fields["mode"] == "flush":
                 call.on_end = functools.partial(self._end_flush, self._last_unsettled(), "final" in call.fields)
             elif call.fields["mode"] == "publish":

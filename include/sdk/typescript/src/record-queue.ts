@@ -8,6 +8,7 @@ import {Lane} from './lane.js';
 const BATCH_RECORDS = 1000;
 const BATCH_BYTES = 1 << 20;
 const OPEN_BATCHES = 2;
+const MAX_UNSETTLED = 1000; // An older gateway settles batches only with a flush.
 const MAX_ENTRY_BYTES = 16 << 20;
 const MAX_QUEUED_BYTES = 64 << 20;
 const decoder = new TextDecoder();
@@ -128,6 +129,7 @@ export class RecordQueue {
       isSent = true;
       this.#sent = batch;
       this.#unsettled.set(batch, records);
+      if (this.#unsettled.size > MAX_UNSETTLED + this.#open) this.#mergeOldest();
     };
     const failed = (error: unknown) => {
       if (!isSent || this.#unsettled.delete(batch)) this.#drop(records, textOf(error));
@@ -138,6 +140,13 @@ export class RecordQueue {
     this.#open -= 1;
     this.#bytes -= bytes;
     this.send(OPEN_BATCHES);
+  }
+
+  #mergeOldest(): void {
+    const [oldest, next] = this.#unsettled;
+    if (!oldest || !next) return;
+    this.#unsettled.delete(oldest[0]);
+    this.#unsettled.set(next[0], oldest[1] + next[1]);
   }
 
   #flushOldConnection(): void {

@@ -20,6 +20,7 @@ from python_bridging_test import BridgingTest  # noqa: F401
 from python_callers_test import CallersTest  # noqa: F401
 from python_closing_test import ClosingTest  # noqa: F401
 from python_jobs_test import JobsTest  # noqa: F401
+from python_lifetime_test import LifetimeTest  # noqa: F401
 from python_peer import FROM, PASS, SOURCE, Case
 
 import sluice
@@ -59,24 +60,6 @@ class FramesTest(unittest.TestCase):
 
 
 class AgentTest(Case):
-    async def test_close_ends_tasks_that_ignore_a_cancellation(self):
-        def stubborn(work):
-            async def run(connector):
-                task = asyncio.create_task(work(connector))
-                try:
-                    await asyncio.wait({task})
-                except asyncio.CancelledError:  # asyncio.wait_for() does this if its result is ready.
-                    await task
-            return run
-
-        for name in "_run", "_follow_service":
-            with unittest.mock.patch.object(_connector.Connector, name, stubborn(getattr(_connector.Connector, name))):
-                agent, _ = await self.open()
-            connector = agent._agent._connector
-            await agent.close(0)
-            await asyncio.to_thread(connector._thread.join, 60)
-            self.assertFalse(connector._thread.is_alive(), name)
-
     async def test_opening_fails_with_the_reason(self):
         def opened(file=None, **options):
             return sluice.Agent(file, **options).__aenter__()
