@@ -59,6 +59,7 @@ class Driver {
     // take() calls this once, with a serialised ResolveReply or the router's refusal.
     std::function<void(const Result<std::string_view>&)> on_reply;
     std::function<bool()> may_send = [] { return true; };  // A rate limit can skip an attempt.
+    std::uint64_t expires_ns = kNever;                     // The lookup then ends without a reply.
   };
   // Asks the router until it answers, or until cancel_lookup() gets the returned number.
   std::uint32_t resolve(Lookup lookup, std::uint64_t now_ns);
@@ -137,9 +138,9 @@ class Driver {
     RouterWatch watch;
   };
 
-  // The question whether an operator has drained this agent; see engine/server/rotation.hpp.
+  // The query whether an operator has drained this agent; see engine/server/rotation.hpp.
   struct DrainCheck {
-    std::optional<std::uint32_t> lookup;  // It stays open after `due_ns`, for a late answer.
+    std::optional<std::uint32_t> lookup;  // It outlasts `due_ns`, for a late answer.
     std::uint64_t due_ns = kNever;        // The engine waits for the answer until then.
     bool is_drained = false;              // This is the latest answer.
   };

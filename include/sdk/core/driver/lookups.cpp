@@ -26,6 +26,7 @@ void Driver::send_lookup(std::uint32_t number, OpenLookup& open, std::uint64_t n
 
 void Driver::repeat_lookups(std::uint64_t now_ns) {
   lookups_due_ns_ = kNever;
+  std::erase_if(lookups_, [&](const auto& open) { return now_ns >= open.second.expires_ns; });
   for (auto& [number, open] : lookups_)
     send_lookup(number, open, now_ns);
 }
@@ -55,7 +56,8 @@ void Driver::check_drain(std::uint64_t now_ns) {
       {.query =
            ProtobufWriter().bytes(2, {reinterpret_cast<const char*>(&self), sizeof self}).take(),
        .on_reply = on_reply,
-       .may_send = [this] { return drain_check_.due_ns != kNever; }},
+       .may_send = [this] { return drain_check_.due_ns != kNever; },
+       .expires_ns = drain_check_.due_ns + kPauseNs},
       now_ns);
 }
 
