@@ -96,6 +96,7 @@ class Pending {
   // Waits for the next event, the last of which ends the call.
   bool next(sluice_event& event) noexcept {
     const bool got = id_ != 0 && sluice_wait(agent_, id_, &event, -1) == 1;
+    if (!got && id_ != 0) cancel();  // The call may have borrowed its payload.
     if (!got || event.kind != SLUICE_EVENT_PART) id_ = 0;
     return got;
   }

@@ -163,6 +163,8 @@ class Engine {
   // refuses the other ones, and cancels calls that wait for a reply. Returns true while messages
   // are on their way; then call this again after the next datagram, or some milliseconds.
   bool finish(std::uint64_t now_ns);
+  // Ends the calls that finish() would still wait for, and counts their messages as lost.
+  void cancel_all(std::uint64_t now_ns) { caller_.calls().cancel_for_shutdown(true, now_ns); }
 
   // Returns the next event for the program, or with `own` for the library's own calls. Call
   // fetched() when the program has received such an event of the library; until then, the event's

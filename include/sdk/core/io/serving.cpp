@@ -45,8 +45,10 @@ void Core::say_goodbye(Lock& lock, std::uint64_t deadline_ns) {
     const std::uint64_t now = monotonic_ns();
     const bool has_records = driver_.finish_records(now);
     const bool is_sending = engine_.finish(now) || has_records || driver_.finish_reports(now);
+    const bool is_last = !is_sending || !session_.is_registered();
+    if (is_last) engine_.cancel_all(now);
     go_on(now);
-    if (!is_sending || !session_.is_registered()) return driver_.unregister(monotonic_ns());
+    if (is_last) return driver_.unregister(monotonic_ns());
     wait(lock, now + kLookNs, me, [this, reads = reads_] { return reads_ != reads; });
   }
 }
