@@ -14,7 +14,8 @@ namespace sluice::agentlib {
 namespace {
 
 // The entries are reused but never freed. The list therefore needs no destructor, and no lock that
-// a child of fork() could inherit in its locked state.
+// a child of fork() could inherit in its locked state. All accesses are sequentially consistent:
+// the flag orders the uses of `agent`, and the list's head publishes `next`.
 struct ExitEntry {
   std::atomic_flag is_locked;  // This guards `agent`, and nobody waits for it.
   std::weak_ptr<Core> agent;
