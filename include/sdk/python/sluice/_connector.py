@@ -126,8 +126,12 @@ class Connector:
 
     def close(self, seconds: float) -> None:
         """The thread takes at most so long to send what is left."""
+        def finish() -> None:
+            if not self._task.done():  # After an earlier close(), nothing would run a new task.
+                self._spawn(self._finish(seconds))
+
         self._is_closing = True
-        self.call_soon(lambda: self._spawn(self._finish(seconds)))
+        self.call_soon(finish)
 
     def join(self, seconds: float) -> None:
         self._thread.join(seconds + 1)
