@@ -53,6 +53,8 @@ class History {
 
   // If the file is a symbolic link, this is the link, because relative paths start beside it.
   const std::string& file() const noexcept { return name_; }
+  // The file that is written, behind symbolic links. The JSON member `file` reports this one.
+  const std::string& target() const noexcept { return file_; }
   const std::string& folder() const noexcept { return folder_; }
   // Creates the directory, waits for other programs, and finishes the step of a program that was
   // killed. kTimeout: another program holds the lock for too long.

@@ -183,7 +183,7 @@ grpc::Status ConfigurationService::History(grpc::ServerContext*,
                                            const api::ConfigHistoryRequest* request,
                                            api::ConfigHistoryReply* reply) {
   const config::History history(subsystems_.runtime.config_file());
-  reply->set_file(history.file());
+  reply->set_file(history.target());
   if (request->revision() == 0) {
     for (const auto& [revision, in_file, unconfirmed] : config::shown_revisions(history)) {
       auto& to = *reply->add_revisions();

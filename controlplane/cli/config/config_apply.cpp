@@ -49,7 +49,7 @@ Outcome preview(Context& c, const ThisRouter& router, const std::string& text) {
   CommitReport report = expected_report(c, router, candidate, Detail::kValues);
   report.is_dry_run = true;
   report.changed = report.changed || text != *present;
-  report.reply.set_file(history.file());
+  report.reply.set_file(router.is_running ? router.file : history.target());
   if (router.is_running) {
     if (auto ok = text == *present ? add_pending_changes(c, report) : Status(); !ok)
       return std::unexpected(ok.error());

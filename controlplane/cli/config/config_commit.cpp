@@ -44,7 +44,7 @@ Outcome write_file(Context& c, History& history, std::string text, std::string h
   const auto valid = config::as_result(
       config::with_sizes_required(config::check_text(text, history.file(), config::Files::kRead)));
   if (!valid) return std::unexpected(valid.error());
-  report.reply.set_file(history.file());
+  report.reply.set_file(history.target());
   report.is_running = false;
   report.changed = history.text() != text || history.trial();
   if (report.changed) {

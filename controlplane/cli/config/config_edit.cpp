@@ -72,7 +72,7 @@ Outcome show_changes(Context& c, const History& history, const std::string& befo
   if (!effects) return std::unexpected(effects.error());
   if (c.json) {
     JsonWriter json;
-    json.begin_object().member("file", history.file());
+    json.begin_object().member("file", history.target());
     write_json(*effects, json);
     c.print(json.member("changed", !effects->changes.empty()).end_object().take());
   } else {
@@ -235,7 +235,7 @@ Outcome config_diff(Context& c) {
   const bool outdated = candidate->base != history->text().value_or("");
   if (c.json) {
     JsonWriter json;
-    json.begin_object().member("file", history->file()).list("by", candidate->by);
+    json.begin_object().member("file", history->target()).list("by", candidate->by);
     write_json(*effects, json);
     json.list("errors", wrong).member("file_changed", outdated);
     if (state) json.member("running", *state);

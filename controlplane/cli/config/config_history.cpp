@@ -96,7 +96,7 @@ Outcome config_history(Context& c) {
     if (shown || shown.error().code() != ErrorCode::kUnsupported) return shown;
   }
   if (!one) {
-    print_revisions(c, history.file(), config::shown_revisions(history));
+    print_revisions(c, history.target(), config::shown_revisions(history));
     return kDone;
   }
   const auto with =

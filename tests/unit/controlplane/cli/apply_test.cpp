@@ -109,7 +109,9 @@ TEST_F(Apply, RelativePathsStartBesideALink) {
   std::filesystem::rename(folder_ + "/sluice.yaml", folder_ + "/new/target.yaml");
   std::filesystem::create_symlink("new/target.yaml", folder_ + "/sluice.yaml");
   EXPECT_EQ(run({"config", "set", "hold.time-ms", "7"}).err, "");
-  good({"config", "commit"});
+  const std::string target = std::filesystem::canonical(folder_ + "/new/target.yaml");
+  for (const char* verb : {"diff", "commit", "history"})
+    EXPECT_EQ(json({"config", verb})["file"], target) << verb;
   EXPECT_TRUE(read("new/target.yaml").contains("time-ms: 7"));
 }
 
