@@ -9,7 +9,6 @@
 #include "controlplane/api/services/caller.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/services.hpp"
-#include "controlplane/api/services/wait_for_kernel.hpp"
 #include "controlplane/state/reload/committer.hpp"
 #include "sluice/base/names.hpp"
 
@@ -119,20 +118,24 @@ sluice::Status check_candidate_name(const std::string& name) {
 }  // namespace
 
 grpc::Status ConfigurationService::answer(const Result<Committer::Done>& done,
+                                          const KernelChange& kernel,
                                           api::CommitConfigReply& reply) {
   if (!done) return to_grpc(done.error());
-  if (!done->restarting && !wait_for_kernel(control_, subsystems_.host)) {
-    reply.add_notes(
-        "the kernel has not confirmed all addresses and routes yet; check them with `ip address` "
-        "and `ip route`");
+  const auto trial = config::History(subsystems_.runtime.config_file()).trial();
+  if (!done->restarting) {
+    KernelOutcome outcome = kernel.wait();
+    wait_applied(control_, subsystems_);
+    if (!outcome.failure.empty()) {
+      if (trial) outcome.failure += "\nthe revision is rolled back unless you confirm it in time";
+      return {grpc::StatusCode::FAILED_PRECONDITION, outcome.failure};
+    }
+    reply.mutable_notes()->Add(outcome.notes.begin(), outcome.notes.end());
   }
-  if (!done->restarting) wait_applied(control_, subsystems_);
   reply.set_restarting(done->restarting);
   reply.set_revision(done->revision);
   reply.set_file(subsystems_.runtime.config_file());
   fill_differences(done->differences, *reply.mutable_differences());
   reply.mutable_notes()->Add(done->notes.begin(), done->notes.end());
-  const auto trial = config::History(subsystems_.runtime.config_file()).trial();
   if (trial) reply.set_confirm_by_ns(trial->until_ns);
   return grpc::Status::OK;
 }
@@ -142,7 +145,8 @@ grpc::Status ConfigurationService::Commit(grpc::ServerContext* context,
                                           api::CommitConfigReply* reply) {
   if (auto ok = check_candidate_name(request->candidate()); !ok) return to_grpc(ok.error());
   const auto wish = wish_of(*request, caller_of(*context), false, control_, subsystems_.runtime);
-  return answer(subsystems_.committer->commit(request->candidate(), wish), *reply);
+  const KernelChange kernel(control_, subsystems_.host);
+  return answer(subsystems_.committer->commit(request->candidate(), wish), kernel, *reply);
 }
 
 grpc::Status ConfigurationService::RollBack(grpc::ServerContext* context,
@@ -150,7 +154,8 @@ grpc::Status ConfigurationService::RollBack(grpc::ServerContext* context,
                                             api::CommitConfigReply* reply) {
   const auto wish =
       wish_of(*request, caller_of(*context), !request->keys(), control_, subsystems_.runtime);
-  return answer(subsystems_.committer->roll_back(request->revision(), wish), *reply);
+  const KernelChange kernel(control_, subsystems_.host);
+  return answer(subsystems_.committer->roll_back(request->revision(), wish), kernel, *reply);
 }
 
 grpc::Status ConfigurationService::Confirm(grpc::ServerContext*, const api::ConfirmConfigRequest*,

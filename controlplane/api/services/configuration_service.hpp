@@ -4,6 +4,7 @@
 
 #include "configuration.grpc.pb.h"
 #include "controlplane/api/services/control_thread.hpp"
+#include "controlplane/api/services/kernel_change.hpp"
 #include "controlplane/api/services/subsystems.hpp"
 #include "controlplane/state/reload/committer.hpp"
 
@@ -28,7 +29,8 @@ class ConfigurationService final : public api::Configuration::Service {
                          api::AddAgentsReply*) override;
 
  private:
-  grpc::Status answer(const Result<Committer::Done>& done, api::CommitConfigReply& reply);
+  grpc::Status answer(const Result<Committer::Done>& done, const KernelChange& kernel,
+                      api::CommitConfigReply& reply);
 
   ControlThread& control_;
   Subsystems subsystems_;

@@ -8,9 +8,9 @@
 #include "config/seal.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/health_watch.hpp"
+#include "controlplane/api/services/kernel_change.hpp"
 #include "controlplane/api/services/services.hpp"
 #include "controlplane/api/services/trace_hub.hpp"
-#include "controlplane/api/services/wait_for_kernel.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/routing/host/host.hpp"
 #include "controlplane/routing/link/link.hpp"
@@ -229,6 +229,7 @@ grpc::Status RouterService::ReloadConfig(grpc::ServerContext*, const api::Reload
   // Reopens the log even if the configuration is then refused, because the caller may only want to
   // rotate the log.
   subsystems_.runtime.reopen_log();
+  const KernelChange kernel(control_, subsystems_.host);
   std::promise<Result<std::vector<config::Difference>>> outcome;
   control_.run([&] {
     reply->set_agents_before(config::agents_in(subsystems_.runtime.config()));
@@ -236,12 +237,13 @@ grpc::Status RouterService::ReloadConfig(grpc::ServerContext*, const api::Reload
   });
   const auto applied = outcome.get_future().get();
   if (!applied) return to_grpc(applied.error());
-  wait_for_kernel(control_, subsystems_.host);
+  const std::string failure = kernel.wait().failure;
   wait_applied(control_, subsystems_);
   // The configuration is already in effect, so a failure to record the tenants is only reported.
   if (auto durable = wait_durable(control_, subsystems_); !durable) {
     reply->set_not_recorded(durable.error().message());
   }
+  if (!failure.empty()) return {grpc::StatusCode::FAILED_PRECONDITION, failure};
   fill_differences(*applied, *reply->mutable_applied());
   reply->set_file(subsystems_.runtime.config_file());
   control_.run([&] { reply->set_agents(config::agents_in(subsystems_.runtime.config())); });

@@ -3,9 +3,7 @@
 #include <thread>
 
 #include "controlplane/api/services/services.hpp"
-#include "controlplane/api/services/wait_for_kernel.hpp"
 #include "controlplane/delivery/capabilities/capability.hpp"
-#include "controlplane/routing/host/host.hpp"
 #include "controlplane/routing/link/link.hpp"
 #include "controlplane/routing/tables/next_hop_table.hpp"
 
@@ -14,19 +12,9 @@ namespace sluice::controlplane {
 namespace {
 using namespace std::chrono_literals;
 constexpr auto kLongestWait = 2s;
-constexpr auto kLongestKernel = 5s;
 constexpr auto kLongestDisk = 20s;
 constexpr int kLooks = 30;  // checks for the kernel's answers, one every 10 ms
 }  // namespace
-
-bool wait_for_kernel(ControlThread& control, const Host& host) {
-  const auto deadline = std::chrono::steady_clock::now() + kLongestKernel;
-  while (control.run([&] { return host.is_changing(); })) {
-    if (std::chrono::steady_clock::now() >= deadline) return false;
-    std::this_thread::sleep_for(10ms);
-  }
-  return true;
-}
 
 void wait_applied(ControlThread& control, const Subsystems& subsystems) {
   // Before a new address can be used, the control plane has to ask the kernel for its next hop.

@@ -47,7 +47,7 @@ std::string_view top_level_key(std::string_view key) {
   return key.substr(0, key.find_first_of(".["));
 }
 
-// The router also knows of changed rule or key files, and has the last word on restarts.
+// The router also knows of changed rule or key files, and decides what needs a restart.
 Differences beyond_table(const Differences& differences, const config::Effects& effects) {
   Differences others;
   for (const auto& difference : differences) {
@@ -124,6 +124,11 @@ void print_report(Context& c, CommitReport report) {
   if (report.effects) {
     for (const std::string& note : std::exchange(report.effects->notes, {}))
       if (std::ranges::count(report.reply.notes(), note) == 0) report.reply.add_notes(note);
+  }
+  // Scripts compare the line "nothing changed", so its warnings go to standard error.
+  if (!report.changed && !c.json) {
+    for (const std::string& note : report.reply.notes())
+      c.environment.err(fmt::format("warning: {}\n", reworded(note)));
   }
   c.print(c.json ? commit_report::json_of(report) : commit_report::text_of_report(report, c.paint));
 }

@@ -62,6 +62,13 @@ class Host final : public NextHops, public KernelListener {
     return has_interfaces() &&
            (kernel_.is_changing() || interfaces_.is_changing() || routes_.is_due());
   }
+  // Returns the configured addresses and routes, with an entry for each next hop.
+  std::vector<KernelEntry> kernel_entries() const {
+    std::vector<KernelEntry> entries;
+    interfaces_.add_entries(entries);
+    routes_.add_entries(entries);
+    return entries;
+  }
   // One more than the highest index of a port.
   std::size_t port_count() const { return interfaces_.count(); }
   // The index of the port with this host interface.
@@ -125,6 +132,7 @@ class Host final : public NextHops, public KernelListener {
   void address_refused(const AddressFact& fact, int error) override {
     interfaces_.address_refused(fact, error);
   }
+  void route_answered(const OwnRoute& route, int error) override { routes_.answered(route, error); }
   void request_failed(const std::string& what, int error) override;
 
  private:

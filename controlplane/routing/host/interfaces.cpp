@@ -155,6 +155,24 @@ bool HostInterfaces::is_changing() const {
          std::ranges::any_of(ports_, [](const Port& port) { return port.up && !complete(port); });
 }
 
+void HostInterfaces::add_entries(std::vector<KernelEntry>& entries) const {
+  using enum KernelEntry::State;
+  for (const Port& port : ports_) {
+    for (const InterfaceAddress& address : port.wanted) {
+      KernelEntry& entry = entries.emplace_back();
+      entry.name = fmt::format("address {}/{} on {}", to_string(address.address),
+                               address.prefix_length, port.interface);
+      if (port.present.contains(address)) continue;
+      entry.state = port.up ? kUnconfirmed : kWaitsForPort;
+      const auto refusal = port.refused.find(address);
+      if (refusal == port.refused.end()) continue;
+      const std::string remedy = remedy_for(port.interface, address.address, refusal->second);
+      entry.state = kRefused;
+      entry.reason = std::strerror(refusal->second) + (remedy.empty() ? "" : " (" + remedy + ")");
+    }
+  }
+}
+
 void HostInterfaces::seen(const InterfaceFact& link) {
   const auto known = port_of(link.ifindex);
   if (known != kNoPort && ports_[known].interface != link.name) gone(link.ifindex);  // renamed

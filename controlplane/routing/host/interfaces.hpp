@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "controlplane/routing/host/kernel.hpp"
+#include "controlplane/routing/host/kernel_entry.hpp"
 #include "controlplane/routing/host/next_hop.hpp"
 
 namespace sluice::controlplane {
@@ -88,6 +89,7 @@ class HostInterfaces {
   // Whether an interface that is up still waits for a configured address, or has a change that
   // take_changed() has not returned yet.
   bool is_changing() const;
+  void add_entries(std::vector<KernelEntry>& entries) const;  // of the configured addresses
   // Returns whether routes may have changed since the last call.
   bool take_changed() { return std::exchange(changed_, false); }
 

@@ -112,6 +112,8 @@ class KernelListener {
   virtual void dump_ends(Dump what) = 0;
   // The kernel refused to set this address.
   virtual void address_refused(const AddressFact& address, int error) = 0;
+  // The kernel answered Kernel::add_route(). `error` is 0 if it has the route.
+  virtual void route_answered(const OwnRoute& /*route*/, int /*error*/) {}
   // The kernel refused a request that no other callback covers; `what` describes the request for
   // the log.
   virtual void request_failed(const std::string& what, int error) = 0;

@@ -265,9 +265,11 @@ void Netlink::handle_end(const nlmsghdr& message) {
   if (asked != acknowledgements_.end()) {
     const Asked what = std::move(asked->second);
     acknowledgements_.erase(asked);
-    if (error != 0) return refused(what, error);
-    if (const auto* route = std::get_if<RouteRequest>(&what); route != nullptr && route->sets)
-      own_routes_[route->sets->to] = *route->sets;
+    if (const auto* route = std::get_if<RouteRequest>(&what); route != nullptr && route->sets) {
+      if (error == 0) own_routes_[route->sets->to] = *route->sets;
+      listener_->route_answered(*route->sets, error == route->harmless_error ? 0 : error);
+    }
+    if (error != 0) refused(what, error);
   } else if (error != 0) {
     // Questions for neighbours are sent without acknowledged().
     listener_->request_failed(message.nlmsg_seq == 0 ? "send" : "ask-neighbor", error);

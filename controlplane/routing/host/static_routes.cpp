@@ -1,6 +1,9 @@
 #include "controlplane/routing/host/static_routes.hpp"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <cstring>
 #include <utility>
 
 #include "sluice/base/clock.hpp"
@@ -29,6 +32,31 @@ void StaticRoutes::seen(const OwnRoute& route) {
   if (std::ranges::none_of(route.ways, is_ours)) return;
   in_kernel_[route.to] = route;
   check_now();
+}
+
+void StaticRoutes::answered(const OwnRoute& route, int error) {
+  if (wanted_.contains(route.to)) answers_[route.to] = {route, error};
+}
+
+void StaticRoutes::add_entries(std::vector<KernelEntry>& entries) const {
+  using enum KernelEntry::State;
+  const Routes routes = possible();
+  for (const ConfiguredWay& way : configured_) {
+    KernelEntry& entry = entries.emplace_back();
+    entry.name =
+        fmt::format("route {}/{} via {}{}", to_string(way.to.address), way.to.prefix_length,
+                    to_string(way.gateway), way.interface.empty() ? "" : " on " + way.interface);
+    const auto answer = answers_.find(way.to);
+    if (!way_for(way)) {
+      entry.state = kWaitsForPort;
+    } else if (answer == answers_.end() || answer->second.route != routes.at(way.to)) {
+      // A router that runs without the kernel gets no answers, and waits for none.
+      if (is_due() || kernel_.is_changing()) entry.state = kUnconfirmed;
+    } else if (answer->second.error != 0) {
+      entry.state = kRefused;
+      entry.reason = std::strerror(answer->second.error);
+    }
+  }
 }
 
 void StaticRoutes::check_soon() {
@@ -76,6 +104,7 @@ void StaticRoutes::tick(std::uint64_t now_ns) {
   checked_ns_ = now_ns;
   check_ns_ = now_ns + kCheckRoutesNs;
   wanted_ = possible();
+  std::erase_if(answers_, [this](const auto& answer) { return !wanted_.contains(answer.first); });
   for (const auto& [to, route] : std::exchange(in_kernel_, wanted_))
     if (!wanted_.contains(to)) kernel_.remove_route(to);
   for (const auto& [to, route] : wanted_)

@@ -29,6 +29,8 @@ class StaticRoutes {
 
   void set(std::vector<ConfiguredWay> ways);
   void seen(const OwnRoute& route);
+  void answered(const OwnRoute& route, int error);
+  void add_entries(std::vector<KernelEntry>& entries) const;
   // Call these when the interfaces or their addresses have changed, and when routes have.
   void check_now() { check_ns_ = 0; }
   void check_soon();
@@ -43,6 +45,10 @@ class StaticRoutes {
 
  private:
   using Routes = std::map<InterfaceAddress, OwnRoute>;
+  struct Answer {
+    OwnRoute route;
+    int error = 0;
+  };
 
   std::optional<RouteWay> way_for(const ConfiguredWay& configured) const;
   Routes possible() const;
@@ -51,7 +57,8 @@ class StaticRoutes {
   const HostInterfaces& interfaces_;
   std::vector<ConfiguredWay> configured_;
   Routes wanted_;
-  Routes in_kernel_;  // as far as this process knows
+  Routes in_kernel_;                            // as far as this process knows
+  std::map<InterfaceAddress, Answer> answers_;  // the kernel's latest one for each wanted route
   bool has_read_ = false;
   std::uint64_t checked_ns_ = 0;
   std::uint64_t check_ns_ = 0;

@@ -78,6 +78,34 @@ for n in $(seq 10); do
 done
 is "the kernel has followed each commit when it returns" $missing 0
 
+sysctl -qw net.ipv6.conf.sl-p1.disable_ipv6=1
+ask config apply "$new" >/dev/null
+refusal='kernel refused address fd88::1/64 on sl-p1: Permission denied.*disable_ipv6=0'
+ask config add ports.p1.addresses fd88::1/64 >/dev/null
+check "a commit fails if the kernel refuses its address" refused "$refusal" ask config commit
+cp "$work/r.yaml" "$work/refused.yaml"
+ask config set hold.time-ms 650 >/dev/null
+check "a later change only warns of it" mentions "^warning: the $refusal" ask config commit
+ask config apply "$new" >/dev/null
+check "a rollback to it fails" refused "$refusal" ask config rollback
+ask config apply "$new" >/dev/null
+check "an apply fails, and says that it is stored" refused 'configuration was stored' ask config apply "$work/refused.yaml"
+check "which is true" cmp "$work/refused.yaml" "$work/r.yaml"
+ask config apply "$new" >/dev/null
+cp "$work/refused.yaml" "$work/r.yaml"
+check "a reload fails" refused "$refusal" ask config reload
+ask config apply "$new" >/dev/null
+ask config add routes.fd99::/48 via=fe80::2 port=p1 >/dev/null
+check "a refused route fails a commit" refused 'kernel refused route fd99::/48 via fe80::2 on sl-p1: .' ask config commit
+ask config apply "$new" >/dev/null
+sysctl -qw net.ipv6.conf.sl-p1.disable_ipv6=0
+ip link set sl-p1 down
+ask config add routes.10.30.0.0/16 via=10.77.1.2 >/dev/null
+check "a route that waits for its port gets a warning" mentions '^warning: route 10.30.0.0/16 .* waits for a port' \
+  ask config commit
+ip link set sl-p1 up
+wait_for ip route get 10.30.0.1
+
 # ---- Concurrent tasks.
 # at_once FUNCTION: runs it with the arguments 1 to 6, and prints how many have failed.
 at_once() {

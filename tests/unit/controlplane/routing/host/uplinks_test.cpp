@@ -3,6 +3,8 @@
 #include <linux/nexthop.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstring>
 #include <random>
 
 #include "controlplane/routing/host/attributes.hpp"
@@ -69,6 +71,31 @@ TEST_F(Uplinks, AChangeLastsUntilTheKernelHasItsAddressesAndRoutes) {
   pass(50);
   EXPECT_FALSE(host_.is_changing());
   EXPECT_TRUE(kernel_.routes.empty());
+}
+
+TEST_F(Uplinks, EachConfiguredEntryHasTheKernelsLatestAnswer) {
+  using enum KernelEntry::State;
+  const auto entry = [this](const std::string& name) {
+    const auto entries = host_.kernel_entries();
+    const auto found = std::ranges::find(entries, name, &KernelEntry::name);
+    return found != entries.end() ? *found : KernelEntry{.name = {}, .reason = "not configured"};
+  };
+  const std::string route = "route 10.50.0.0/24 via 10.0.5.2";
+  pass(50);
+  host_.set_routing({ip("10.9.9.9")}, {{far_, ip("10.0.5.2"), {}}});
+  EXPECT_EQ(entry(route).state, kUnconfirmed);
+  EXPECT_EQ(entry("address 10.9.9.9/32 on sl-two").state, kUnconfirmed);
+  host_.address_refused({6, {ip("10.9.9.9"), 32}}, ENOMEM);
+  EXPECT_EQ(entry("address 10.9.9.9/32 on sl-two").reason, std::strerror(ENOMEM));
+  pass(50);
+  host_.route_answered(kernel_.routes.at(far_), ENETUNREACH);
+  EXPECT_EQ(entry(route).state, kRefused);
+  EXPECT_EQ(entry(route).reason, std::strerror(ENETUNREACH));
+  host_.route_answered(kernel_.routes.at(far_), 0);
+  EXPECT_EQ(entry(route).state, kSet);
+  EXPECT_EQ(entry(route).reason, "");
+  host_.interface_seen({5, "sl-one", false});
+  EXPECT_EQ(entry(route).state, kWaitsForPort);
 }
 
 TEST_F(Uplinks, EachNextHopOnAPortIsFollowed) {

@@ -1,0 +1,79 @@
+#include "controlplane/api/services/kernel_change.hpp"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <chrono>
+#include <optional>
+#include <thread>
+#include <utility>
+
+#include "controlplane/api/services/control_thread.hpp"
+#include "controlplane/routing/host/host.hpp"
+
+namespace sluice::controlplane {
+namespace kernel_change {
+namespace {
+
+constexpr std::chrono::seconds kLongestWait{5};
+constexpr std::chrono::milliseconds kPause{10};
+constexpr std::size_t kMostNamed = 10;  // gRPC limits the size of an error message
+
+std::string problem_of(const KernelEntry& entry) {
+  if (entry.state == KernelEntry::State::kRefused)
+    return fmt::format("the kernel refused {}: {}", entry.name, entry.reason);
+  if (entry.state == KernelEntry::State::kUnconfirmed)
+    return fmt::format("the kernel has not confirmed {} yet", entry.name);
+  return entry.name + " waits for a port; `sluice port list` shows which are down";
+}
+
+std::vector<std::string> shortened(std::vector<std::string> problems) {
+  if (problems.size() <= kMostNamed) return problems;
+  const std::size_t more = problems.size() - kMostNamed;
+  problems.resize(kMostNamed);
+  problems.push_back(fmt::format("further addresses or routes that are not in effect: {}", more));
+  return problems;
+}
+
+}  // namespace
+}  // namespace kernel_change
+
+KernelOutcome outcome_of(const std::vector<KernelEntry>& entries,
+                         const std::set<std::string>& known) {
+  std::vector<std::string> failures;
+  std::vector<std::string> notes;
+  for (const KernelEntry& entry : entries) {
+    if (entry.state == KernelEntry::State::kSet) continue;
+    const bool fails =
+        entry.state != KernelEntry::State::kWaitsForPort && !known.contains(entry.name);
+    (fails ? failures : notes).push_back(kernel_change::problem_of(entry));
+  }
+  KernelOutcome outcome{.failure = {}, .notes = kernel_change::shortened(std::move(notes))};
+  if (!failures.empty()) {
+    outcome.failure = fmt::format(
+        "{}\nthe configuration was stored, and its other changes were applied; the router keeps "
+        "trying until you correct the configuration or run `sluice config rollback`",
+        fmt::join(kernel_change::shortened(std::move(failures)), "\n"));
+  }
+  return outcome;
+}
+
+KernelChange::KernelChange(ControlThread& control, const Host& host)
+    : control_(control), host_(host) {
+  for (KernelEntry& entry : control_.run([this] { return host_.kernel_entries(); }))
+    known_.insert(std::move(entry.name));
+}
+
+KernelOutcome KernelChange::wait() const {
+  const auto deadline = std::chrono::steady_clock::now() + kernel_change::kLongestWait;
+  for (;;) {
+    const auto entries = control_.run([&]() -> std::optional<std::vector<KernelEntry>> {
+      if (host_.is_changing() && std::chrono::steady_clock::now() < deadline) return std::nullopt;
+      return host_.kernel_entries();
+    });
+    if (entries) return outcome_of(*entries, known_);
+    std::this_thread::sleep_for(kernel_change::kPause);
+  }
+}
+
+}  // namespace sluice::controlplane
