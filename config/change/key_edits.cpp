@@ -13,7 +13,7 @@ namespace sluice::config {
 namespace key_edits {
 namespace {
 
-using typed_key::no_such;
+using typed_key::invalid_edit;
 
 KeyPath parent_of(const KeyPath& path) {
   return {path.begin(), path.end() - (path.empty() ? 0 : 1)};
@@ -50,7 +50,7 @@ Result<bool> place_rule(Node& document, const NamedKey& key, const RulePosition&
   if (position.kind == kAny) return false;
   const KeyPath path = parent_of(key.path);
   if (!key.is_item || !is_ordered_list(path)) {
-    return no_such(
+    return invalid_edit(
         fmt::format("{} is not a rule; only rules.NAME has a position", text_of_path(key.path)));
   }
   Node rules = *find_value(document, path);
@@ -66,7 +66,7 @@ Result<bool> place_rule(Node& document, const NamedKey& key, const RulePosition&
       other = find_key(position.other, document, false);
     if (!other) return std::unexpected(other.error());
     if (!other->is_item || other->path == key.path)
-      return no_such(fmt::format("'{}' is not the name of another rule", position.other));
+      return invalid_edit(fmt::format("'{}' is not the name of another rule", position.other));
     to = position.kind == kBefore ? std::min(from, index_of(*other))
                                   : std::max(from, index_of(*other));
   }
@@ -94,34 +94,35 @@ std::optional<Node> in_order(const Node& rules, std::span<const std::string> wor
 Result<Node> wanted_value(const Node& document, const NamedKey& key,
                           std::span<const std::string> words) {
   const std::string name = text_of_path(key.path);
-  if (key.path.empty()) return no_such("the key is empty");
+  if (key.path.empty()) return invalid_edit("the key is empty");
   if (!key.is_item && !key.info->has_keys()) return value_of_key(*key.info, words, document);
   if (is_ordered_list(key.path) && !words.empty() && !words[0].contains('{')) {
     const Node* const rules = find_value(document, key.path);
     if (auto ordered = rules != nullptr ? in_order(*rules, words) : std::nullopt) return *ordered;
     if (words[0] != "[]")
-      return no_such(
+      return invalid_edit(
           "rules is a list; name each rule once to set their order, or use `sluice config add "
           "rules.NAME`, `move` or `delete`");
   }
   if (is_in_yaml(words))
     return key.is_item ? new_item(key, words, document) : value_of_key(*key.info, words, document);
   if (key.info->has_items() && !key.is_item)
-    return no_such(
+    return invalid_edit(
         fmt::format("{0} is a list; use `sluice config add {0}.NAME` or `delete`", name));
-  return no_such(fmt::format("{0} has keys of its own; specify one: {0}.KEY", name));
+  return invalid_edit(fmt::format("{0} has keys of its own; specify one: {0}.KEY", name));
 }
 
 Status add_entries(Node& document, const NamedKey& key, const KeyEdit& edit) {
   const auto values = value_of_key(*key.info, edit.words, document);
   if (!values) return std::unexpected(values.error());
   const Node* const list = find_value(document, key.path);
+  if (!edit.is_idempotent || !key.info->has_items() || list == nullptr)
+    return add_values(document, key, *values);
   for (const Node& entry : values->children) {
-    if (!edit.is_idempotent || !key.info->has_items() || list == nullptr) break;
     const std::string& tenant = naming_value(entry)->text;
     const auto old = find_respelled_item(*key.info, *list, tenant, document);
     if (!old || same_entry(*key.info, entry, list->children[*old], document)) continue;
-    return no_such(
+    return invalid_edit(
         fmt::format("{0} already has another entry for tenant {1}; `sluice config set "
                     "{0}.{1}.capabilities LIST` changes it",
                     text_of_path(key.path), tenant));
@@ -141,7 +142,7 @@ Result<std::string> confirm_item(Node& document, const NamedKey& key, const KeyE
     if (present != nullptr ? same_meaning(own, wanted, *present, document)
                            : is_default_value(own, wanted, document))
       continue;
-    return no_such(
+    return invalid_edit(
         fmt::format("{0} already exists, and its key {1} differs, which --idempotent does not "
                     "accept; `sluice config set {0}.{1} VALUE` changes it",
                     name, wanted.key));
@@ -149,11 +150,11 @@ Result<std::string> confirm_item(Node& document, const NamedKey& key, const KeyE
   const auto moved = place_rule(document, key, edit.position);
   if (!moved) return std::unexpected(moved.error());
   if (*moved) {
-    return no_such(fmt::format(
+    return invalid_edit(fmt::format(
         "{0} already exists at another position; `sluice config move {0}` moves it", name));
   }
   if (!edit.is_idempotent) {
-    return no_such(
+    return invalid_edit(
         fmt::format("{0} already exists; `sluice config set {0}.KEY VALUE` changes it{1}", name,
                     typed_key::kIdempotentHint));
   }
@@ -172,15 +173,16 @@ Status put_item(Node& document, const NamedKey& key, Node item) {
   const std::string& name = key.path.back();
   if (typed_key::without_ordinal(name) == name || find_value(document, key.path) != nullptr)
     return {};
-  return no_such(fmt::format("the new item would be called '{}', not '{}'",
-                             names_of_items(*find_value(document, parent_of(key.path))).back(),
-                             name));
+  return invalid_edit(fmt::format("the new item would be called '{}', not '{}'",
+                                  names_of_items(*find_value(document, parent_of(key.path))).back(),
+                                  name));
 }
 
 // ---- delete ------------------------------------------------------------------------------------
 
 Status already_absent(const KeyEdit& edit, const std::string& why) {
-  return edit.is_idempotent ? Status() : no_such(why + std::string(typed_key::kIdempotentHint));
+  return edit.is_idempotent ? Status()
+                            : invalid_edit(why + std::string(typed_key::kIdempotentHint));
 }
 
 Status delete_entries(Node& document, const NamedKey& key, const KeyEdit& edit) {
@@ -204,7 +206,7 @@ Status delete_entries(Node& document, const NamedKey& key, const KeyEdit& edit) 
 Status check_deleted_value(const Node& document, const NamedKey& key, const KeyEdit& edit) {
   const std::string name = text_of_path(key.path);
   if (key.is_item || key.info->has_keys()) {
-    return no_such(
+    return invalid_edit(
         fmt::format("{0} is not a list of values; to delete a part of it, use `sluice "
                     "config delete {0}.NAME`",
                     name));
@@ -213,7 +215,7 @@ Status check_deleted_value(const Node& document, const NamedKey& key, const KeyE
   if (!value) return std::unexpected(value.error());
   const Node* const present = find_value(document, key.path);
   if (present == nullptr || same_meaning(*key.info, *value, *present, document)) return {};
-  return no_such(name + " has another value; omit the value to delete the key anyway");
+  return invalid_edit(name + " has another value; omit the value to delete the key anyway");
 }
 
 }  // namespace
@@ -253,7 +255,7 @@ Result<std::string> add_to_key(Node& document, const KeyEdit& edit) {
   } else if (key->info->kind == KeyInfo::Kind::kValues && !edit.words.empty()) {
     added = key_edits::add_entries(document, *key, edit);
   } else {
-    added = typed_key::no_such(
+    added = typed_key::invalid_edit(
         fmt::format("{} is not an item of a list, such as ports.NAME; use `sluice config set`",
                     text_of_path(key->path)));
   }
@@ -270,7 +272,7 @@ Status delete_key(Node& document, const KeyEdit& edit) {
   if (!key) return std::unexpected(key.error());
   const Node* const parent = find_value(document, key_edits::parent_of(key->path));
   if (key_edits::is_in_allow_entry(*key) && (edit.words.empty() || parent->is_scalar())) {
-    return typed_key::no_such(
+    return typed_key::invalid_edit(
         fmt::format("use `sluice config set {}`, or delete the whole entry", edit.key));
   }
   if (!edit.words.empty()) {

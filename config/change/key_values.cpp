@@ -36,7 +36,7 @@ Status check_key(const KeyInfo& key, const Node& value) {
   if (report.count() == 0) return {};
   Checked checked;
   report.finish(checked);
-  return no_such(fmt::format("{}: {}", key.name, checked.diagnostics.front().message));
+  return invalid_edit(fmt::format("{}: {}", key.name, checked.diagnostics.front().message));
 }
 
 // Whether a YAML 1.1 tool such as PyYAML might take this text for a boolean, a number or a date.
@@ -124,19 +124,19 @@ Status check_required(const KeyInfo& list, const Node& item) {
   for (const KeyInfo& own : list.keys) {
     const bool is_required = own.required || list.name == "allow";
     if (is_required && !has_key(item, own.name))
-      return no_such(fmt::format("{0} is missing: {0}=..., {1}", own.name, own.allowed));
+      return invalid_edit(fmt::format("{0} is missing: {0}=..., {1}", own.name, own.allowed));
   }
   if (list.name == "ports" && !has_key(item, "device") && !has_key(item, "members"))
-    return no_such("device is missing: device=..., or members=... for a bond");
+    return invalid_edit("device is missing: device=..., or members=... for a bond");
   return {};
 }
 
 std::unexpected<Error> needs_yaml(const KeyInfo& key, bool is_map) {
   if (is_map) {
-    return no_such(fmt::format("{}: write the keys in YAML, as in '{{{}: ...}}'", key.name,
-                               key.keys.front().name));
+    return invalid_edit(fmt::format("{}: write the keys in YAML, as in '{{{}: ...}}'", key.name,
+                                    key.keys.front().name));
   }
-  return no_such(
+  return invalid_edit(
       fmt::format("{} is a list of items with keys of their own; add each item with a command of "
                   "its own, or write the list in YAML, as in '[{{{}: ...}}]'",
                   key.name, key.keys.front().name));
@@ -180,13 +180,13 @@ Result<Node> assigned_keys(const NamedKey& key, std::span<const std::string> wor
     const KeyInfo* const own = key.info->find(name.substr(0, end));
     if (own == nullptr) return unknown_key(*key.info, key.path, name.substr(0, end));
     if (end != std::string::npos && !own->has_items()) {
-      return no_such(fmt::format("{}.{} is a single value, so it has no key '{}'",
-                                 text_of_path(key.path), own->name, name.substr(end + 1)));
+      return invalid_edit(fmt::format("{}.{} is a single value, so it has no key '{}'",
+                                      text_of_path(key.path), own->name, name.substr(end + 1)));
     }
     if (end != std::string::npos) return needs_yaml(*own, false);
     if (equals == std::string::npos)
-      return no_such(fmt::format("'{0}' needs a value: {0}=..., {1}", word, own->allowed));
-    if (has_key(item, own->name)) return no_such(fmt::format("{} is given twice", own->name));
+      return invalid_edit(fmt::format("'{0}' needs a value: {0}=..., {1}", word, own->allowed));
+    if (has_key(item, own->name)) return invalid_edit(fmt::format("{} is given twice", own->name));
     const std::string text = word.substr(equals + 1);
     auto value = value_of_key(*own, std::span(&text, 1), document);
     if (!value) return value;
@@ -243,7 +243,7 @@ Result<Node> value_of_key(const KeyInfo& key, std::span<const std::string> words
     auto value = typed_key::typed_yaml(
         is_section || typed_key::is_in_brackets(text) ? text : "[" + text + "]");
     if (!value && !key.has_keys())
-      return typed_key::no_such(
+      return typed_key::invalid_edit(
           "allow: write an entry as \"{tenant: 2, capabilities: ['translate/**']}\"");
     if (!value || (key.has_keys() && !text.contains('{') && text != "[]"))
       return typed_key::needs_yaml(key, is_section);
@@ -298,19 +298,20 @@ Status remove_values(Node& document, const NamedKey& key, Node values, bool may_
         fmt::format("{} does not contain {}", text_of_path(key.path),
                     value.is_scalar() ? value.text : one_line(value, Form::kFlow));
     if (auto ok = typed_key::check_key(info, {.kind = Node::Kind::kList, .children = {value}}); !ok)
-      return typed_key::no_such(absent + "; " + ok.error().message());
+      return typed_key::invalid_edit(absent + "; " + ok.error().message());
     // The default of some lists is not empty, and may contain the value.
     const bool is_known = find_value(document, key.path) != nullptr || info.fallback == "[]" ||
                           info.fallback == "none" || info.required ||
                           find_value(document, {key.path.begin(), key.path.end() - 1}) == nullptr;
     if (!is_known)
-      return typed_key::no_such(
+      return typed_key::invalid_edit(
           fmt::format("{}, because it has its default ({}); set the whole list instead", absent,
                       info.fallback));
     if (value.is_map() && find_respelled_item(info, list, naming_value(value)->text, document))
-      return typed_key::no_such(absent +
-                                ", but another entry for that tenant; specify only the tenant");
-    if (!may_be_absent) return typed_key::no_such(absent + std::string(typed_key::kIdempotentHint));
+      return typed_key::invalid_edit(
+          absent + ", but another entry for that tenant; specify only the tenant");
+    if (!may_be_absent)
+      return typed_key::invalid_edit(absent + std::string(typed_key::kIdempotentHint));
   }
   return list.children.size() == before ? Status() : put_value(document, key.path, std::move(list));
 }
@@ -336,7 +337,8 @@ Result<Node> new_item(const NamedKey& key, std::span<const std::string> words,
   if (const Node* const given = item->find(naming.name); given == nullptr) {
     typed_key::put_key(*item, naming, std::move(*named));
   } else if (!same_meaning(naming, *given, *named, document)) {
-    return typed_key::no_such(fmt::format("{} is given twice, with different values", naming.name));
+    return typed_key::invalid_edit(
+        fmt::format("{} is given twice, with different values", naming.name));
   }
   if (list.name == "tenants" && !typed_key::has_key(*item, "id")) {
     const Node* const id = old != nullptr ? old->find("id") : nullptr;

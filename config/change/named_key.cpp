@@ -78,8 +78,8 @@ struct KeySearch {
   Result<NamedKey> run() {
     while (!rest.empty()) {
       if (found.info->keys.empty()) {
-        return no_such(fmt::format("{} is a single value, so it has no key '{}'",
-                                   text_of_path(found.path), rest));
+        return invalid_edit(fmt::format("{} is a single value, so it has no key '{}'",
+                                        text_of_path(found.path), rest));
       }
       const Status taken = found.info->has_items() && !found.is_item ? take_item() : take_key();
       if (!taken) return std::unexpected(taken.error());
@@ -143,7 +143,8 @@ struct KeySearch {
     if (known.empty()) hint = fmt::format("; {} is empty", list);
     if (suggest_add) hint = fmt::format("; add it with `sluice config add {}.{}`", list, word);
     if (!near.empty()) hint = fmt::format(". Did you mean '{}'?", near);
-    return no_such(fmt::format("there is no {} '{}'{}", one_of_list(found.info->name), word, hint));
+    return invalid_edit(
+        fmt::format("there is no {} '{}'{}", one_of_list(found.info->name), word, hint));
   }
 };
 
@@ -152,19 +153,20 @@ struct KeySearch {
 std::unexpected<Error> unknown_key(const KeyInfo& parent, const KeyPath& path,
                                    std::string_view word) {
   if (&parent == &all_keys() && word == "gateway")
-    return no_such(
+    return invalid_edit(
         "the gateway has its own file; use `sluice gateway show` and `sluice gateway set`");
   if (has_key_in(gateway_section(), path, word))
-    return no_such(fmt::format("'{}' is a key of the gateway; use `sluice gateway set`", word));
+    return invalid_edit(
+        fmt::format("'{}' is a key of the gateway; use `sluice gateway set`", word));
   if (has_key_in(all_keys(), path, word))
-    return no_such(fmt::format("'{}' is a key of the router; use `sluice config set`", word));
+    return invalid_edit(fmt::format("'{}' is a key of the router; use `sluice config set`", word));
   const auto known = key_names(parent);
   const auto meant = nearest_key(word, known);
   const std::string where = path.empty() ? "" : " in " + text_of_path(path);
-  return no_such(fmt::format("there is no key '{}'{}; {}", word, where,
-                             meant.empty()
-                                 ? fmt::format("valid keys are {}", fmt::join(known, ", "))
-                                 : fmt::format("did you mean '{}'?", meant)));
+  return invalid_edit(fmt::format("there is no key '{}'{}; {}", word, where,
+                                  meant.empty()
+                                      ? fmt::format("valid keys are {}", fmt::join(known, ", "))
+                                      : fmt::format("did you mean '{}'?", meant)));
 }
 
 const KeyInfo& naming_key(const KeyInfo& list, std::string_view name) {

@@ -13,7 +13,7 @@ namespace sluice::config::typed_key {
 // Ends an error that --idempotent would have prevented.
 inline constexpr std::string_view kIdempotentHint = "\nwith --idempotent, this is not an error";
 
-inline std::unexpected<Error> no_such(std::string message) {
+inline std::unexpected<Error> invalid_edit(std::string message) {
   return fail(ErrorCode::kInvalidArgument, std::move(message));
 }
 

@@ -161,12 +161,7 @@ Status assign(config::Node& section, const Assignment& given, Action action) {
   if (!value) return fail(value.error().code(), value.error().message(), ErrorSource::kConfig);
   if (action == Action::kSet) return config::put_value(section, key->path, *value);
   if (action == Action::kAdd) return config::add_values(section, *key, *value);
-  if (action == Action::kRemove) return config::remove_values(section, *key, *value);
-  for (const config::Node& item : value->children) {  // This fails only for an absent item.
-    [[maybe_unused]] const Status removed =
-        config::remove_values(section, *key, config::list_of_texts({&item.text, 1}));
-  }
-  return {};
+  return config::remove_values(section, *key, *value, action == Action::kRemoveIfPresent);
 }
 
 Outcome assign_all(Context& c, Action action) {
