@@ -22,7 +22,6 @@ struct Candidate {
   std::string text;
   std::vector<std::string> by;  // everybody who has changed it
   std::uint64_t changed_ns = 0;
-  std::uint64_t edits = 0;  // how often it has been written
 };
 
 // Reads the candidate. `name`: the candidate's file name in the directory of the history.
@@ -31,14 +30,6 @@ Result<Candidate> read_candidate(const History& history, std::string_view name =
 Status write_candidate(const History& history, const Candidate& candidate,
                        std::string_view name = kSharedCandidate);
 void drop_candidate(const History& history, std::string_view name = kSharedCandidate);
-// Deletes a candidate that has been committed. Concurrent tasks share a candidate, so the first
-// commit also takes the edits of the others. Their number is recorded for claim_committed_edit().
-void retire_candidate(const History& history, const Candidate& candidate, std::string_view name);
-// Call this for a commit that finds no candidate. Returns true, once for each such edit, if a
-// recent commit has taken an edit of this author, and nothing may have undone it since.
-bool claim_committed_edit(const History& history, std::string_view author);
-// Returns the user of an entry in Candidate::by, without the terminal.
-std::string_view user_of(std::string_view author);
 // Returns a new candidate with the text of the file.
 Candidate begin_candidate(std::string file_text);
 

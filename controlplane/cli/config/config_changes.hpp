@@ -34,7 +34,8 @@ using Differences = google::protobuf::RepeatedPtrField<api::ConfigDifference>;
 // `restarting`: the processes that it waits for are restarting already.
 std::string difference_lines(const Differences& differences, const std::string& file,
                              bool restarting = false);
-// Errors in a text name the file that it shall replace; the user knows it by the name `given`.
+// Errors in a new text cite `file`, which the text is to replace. Returns the error with `given`,
+// the name by which the user knows the text.
 Error in_given_file(const Error& error, const std::string& file, const std::string& given);
 // Why the configuration file, which has changed since the router loaded it, cannot be loaded. Empty
 // if it can, or if this user cannot read it.

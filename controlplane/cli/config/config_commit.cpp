@@ -12,6 +12,8 @@
 #include "config/change/next_start.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/config/config_commit.hpp"
+#include "controlplane/cli/config/directory_lock.hpp"
+#include "controlplane/cli/config/task_edits.hpp"
 #include "controlplane/cli/config/this_router.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
@@ -120,9 +122,9 @@ Outcome let_commit(Context& c, Request request, CommitReport report) {
 // Refuses to commit changes of other users, who may not have finished.
 Status check_others(const Context& c, const config::Candidate& candidate) {
   const std::string me = author_name();
-  const auto other = std::ranges::find_if(candidate.by, [&](const std::string& author) {
-    return config::user_of(author) != config::user_of(me);
-  });
+  const auto person = [](std::string_view author) { return author.substr(0, author.find(" on ")); };
+  const auto other = std::ranges::find_if(
+      candidate.by, [&](const std::string& author) { return person(author) != person(me); });
   if (other == candidate.by.end() || c.args.has("all")) return {};
   return fail(ErrorCode::kAlreadyExists,
               fmt::format("the candidate configuration also contains changes by {}; `sluice config "
@@ -155,7 +157,7 @@ Outcome commit_candidate(Context& c, const ThisRouter& router, const std::string
   }
   auto done = write_file(c, history, candidate->text, "commit",
                          expected_report(c, router, *candidate, detail));
-  if (done) config::retire_candidate(history, *candidate, name);
+  if (done) config::drop_candidate(history, name);
   return done;
 }
 
@@ -170,16 +172,16 @@ Status write_own_candidate(History& history, const std::string& name, const Conf
   return write_candidate(history, candidate, name);
 }
 
-// The lock also waits for a commit that is just deleting the candidate.
-bool was_committed_by_another_task(History& history) {
+// Takes no lock where that would create the directory of the history.
+bool take_own_edits(History& history) {
   if (::access(history.folder().c_str(), W_OK) != 0) return false;
   const auto lock = history.lock();
-  return lock && config::claim_committed_edit(history, author_name());
+  return lock && take_task_edits(history);
 }
 
-Outcome commit_without_candidate(Context& c, const ThisRouter& router) {
-  History history(router.file);
-  if (const auto trial = history.trial()) {
+// `has_edited`: another task has committed the edits of this one.
+Outcome commit_without_candidate(Context& c, const ThisRouter& router, bool has_edited) {
+  if (const auto trial = History(router.file).trial()) {
     return fail(ErrorCode::kNotFound,
                 fmt::format("there is nothing to commit, but revision {} has not been confirmed "
                             "yet: `sluice config confirm` keeps it",
@@ -189,15 +191,14 @@ Outcome commit_without_candidate(Context& c, const ThisRouter& router) {
   if (c.args.has("confirm")) return commit_edit(c, router, same_text);  // tries edited files
   if (const auto notices = edited_named_files(c.client); !notices.empty())
     return fail(ErrorCode::kNotFound, "there is nothing to commit, but " + notices.front());
-  // Like the other task's commit, this one returns when the change is in effect.
-  if (was_committed_by_another_task(history)) return commit_edit(c, router, same_text);
+  if (has_edited) return commit_edit(c, router, same_text);
   return fail(ErrorCode::kNotFound,
               "there is nothing to commit; `sluice config set` and `add` start a change, and "
               "`sluice config history` shows what others have committed");
 }
 
 // The rejected value may come from an earlier command, and blocks every later commit.
-Error with_way_out(const Error& error, const std::string& file) {
+Error with_discard_hint(const Error& error, const std::string& file) {
   if (error.code() != ErrorCode::kInvalidArgument) return error;
   return {error.code(),
           in_given_file(error, file, "the candidate").message() +
@@ -234,18 +235,23 @@ Outcome commit_edit(Context& c, const ThisRouter& router, const ConfigEdit& edit
 Outcome config_commit(Context& c) {
   const auto router = find_router(c);
   if (!router) return std::unexpected(router.error());
-  const History history(router->file);
+  History history(router->file);
+  // This commit may depend on the outcome of a concurrent one, which includes the kernel's answer.
+  const UniqueFd turn = await_turn(history.folder(), kCommitTakes);
+  const bool has_edited = take_own_edits(history);
   const auto candidate = config::read_candidate(history);
   if (!candidate && candidate.error().code() == ErrorCode::kNotFound)
-    return commit_without_candidate(c, *router);
+    return commit_without_candidate(c, *router, has_edited);
   if (!candidate) return std::unexpected(candidate.error());
   if (auto ok = check_others(c, *candidate); !ok) return std::unexpected(ok.error());
   auto done = commit_candidate(c, *router, std::string(config::kSharedCandidate), Detail::kKeys);
   if (done) return done;
-  const bool is_gone = done.error().code() == ErrorCode::kNotFound &&
-                       done.error().message().contains(history.folder());
-  if (is_gone) return commit_without_candidate(c, *router);
-  return std::unexpected(with_way_out(done.error(), history.file()));
+  // If the candidate was stored but is not in effect, the commits of the other tasks must fail too.
+  if (history.text() != candidate->base) {
+    const auto lock = history.lock();
+    forget_task_edits(history);
+  }
+  return std::unexpected(with_discard_hint(done.error(), history.file()));
 }
 
 Outcome config_confirm(Context& c) {

@@ -20,6 +20,7 @@
 #include "config/os/read_file.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/config/config_keys.hpp"
+#include "controlplane/cli/config/task_edits.hpp"
 #include "controlplane/cli/config/this_router.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
@@ -63,7 +64,9 @@ Status save(const History& history, Candidate candidate, std::string text) {
   candidate.text = std::move(text);
   const std::string me = author_name();
   if (std::ranges::find(candidate.by, me) == candidate.by.end()) candidate.by.push_back(me);
-  return write_candidate(history, candidate);
+  if (auto ok = write_candidate(history, candidate); !ok) return ok;
+  record_task_edit(history);
+  return {};
 }
 
 Outcome show_changes(Context& c, const History& history, const std::string& before,
@@ -267,7 +270,10 @@ Outcome config_discard(Context& c) {
   if (!lock) return std::unexpected(lock.error());
   const auto candidate = config::read_candidate(*history);
   const bool exists = candidate || candidate.error().code() != ErrorCode::kNotFound;
-  if (exists) drop_candidate(*history);
+  if (exists) {
+    forget_task_edits(*history);
+    drop_candidate(*history);
+  }
   if (c.json) {
     c.print(JsonWriter().begin_object().member("discarded", exists).end_object().take());
   } else {

@@ -2,7 +2,6 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -11,7 +10,6 @@
 #include <chrono>
 #include <filesystem>
 #include <functional>
-#include <thread>
 
 #include "config/change/gateway_edit.hpp"
 #include "config/change/gateway_grants.hpp"
@@ -20,6 +18,7 @@
 #include "config/without_kernel.hpp"
 #include "controlplane/cli/config/config_changes.hpp"
 #include "controlplane/cli/config/config_keys.hpp"
+#include "controlplane/cli/config/directory_lock.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
 #include "sluice/base/text_file.hpp"
@@ -55,23 +54,13 @@ Status replace(const std::string& path, const std::string& text) {
   return fail(ErrorCode::kUnavailable, "cannot make " + path + " readable for the gateway");
 }
 
-// The file itself is replaced, so concurrent commands take turns by its directory. Any user can
-// lock that, so the wait is limited.
-UniqueFd await_turn(const std::string& path) {
-  UniqueFd lock(::open(beside(path, ".").c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  for (int tries = 0; tries < 1000; ++tries) {
-    if (!lock || ::flock(lock.get(), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) break;
-    std::this_thread::sleep_for(std::chrono::milliseconds(10));
-  }
-  return lock;
-}
-
 using NewText =
     std::function<Result<std::string>(const std::string& present, const std::string& path)>;
 
 Outcome change_text(Context& c, const NewText& new_text) {
   const std::string path = path_for(c);
-  const UniqueFd lock = await_turn(path);
+  // The file itself is replaced, so it cannot hold the lock.
+  const UniqueFd lock = await_turn(beside(path, "."), std::chrono::seconds(10));
   const auto text = exists(path) ? config::read_file(path, kMaxBytes) : std::string();
   if (!text) return std::unexpected(text.error());
   const auto next = new_text(*text, path);

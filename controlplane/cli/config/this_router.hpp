@@ -18,7 +18,7 @@ struct ThisRouter {
 };
 
 // Returns the router whose control plane answers; if there is no answer, the router that the
-// configuration describes. `new_text` is the configuration that shall replace the file.
+// configuration describes. `new_text` is the configuration that is to replace the file.
 Result<ThisRouter> find_router(Context& c, std::string_view new_text = {});
 
 // Returns the running router's settings in the form of config::loadable_settings().

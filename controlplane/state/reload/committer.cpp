@@ -85,10 +85,10 @@ Result<Committer::Done> Committer::commit(const std::string& name, const Wish& w
                                 .by = wish.by,
                                 .how = "commit",
                                 .comment = wish.comment,
-                                .text = candidate->text},
+                                .text = std::move(candidate->text)},
                    .confirm_within = wish.confirm_within,
                    .restart = wish.restart});
-  if (done) config::retire_candidate(history, *candidate, name);
+  if (done) config::drop_candidate(history, name);
   return done;
 }
 

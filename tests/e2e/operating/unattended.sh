@@ -89,14 +89,14 @@ check "a later change only warns of it" mentions "^warning: the $refusal" ask co
 ask config apply "$new" >/dev/null
 check "a rollback to it fails" refused "$refusal" ask config rollback
 ask config apply "$new" >/dev/null
-check "an apply fails, and says that it is stored" refused 'configuration was stored' ask config apply "$work/refused.yaml"
-check "which is true" cmp "$work/refused.yaml" "$work/r.yaml"
+check "an apply fails but is stored" refused 'configuration was stored' ask config apply "$work/refused.yaml"
+check "the file has its text" cmp "$work/refused.yaml" "$work/r.yaml"
 ask config apply "$new" >/dev/null
 cp "$work/refused.yaml" "$work/r.yaml"
 check "a reload fails" refused "$refusal" ask config reload
 ask config apply "$new" >/dev/null
 ask config add routes.fd99::/48 via=fe80::2 port=p1 >/dev/null
-check "a refused route fails a commit" refused 'kernel refused route fd99::/48 via fe80::2 on sl-p1: .' ask config commit
+check "a refused route fails" refused 'kernel refused route fd99::/48 via fe80::2 on sl-p1: .' ask config commit
 ask config apply "$new" >/dev/null
 sysctl -qw net.ipv6.conf.sl-p1.disable_ipv6=0
 ip link set sl-p1 down
@@ -120,6 +120,36 @@ at_once() {
 add_route() { ask config add "routes.10.2$1.0.0/16" via=10.77.1.2 && ask config commit && ip route get "10.2$1.0.1"; }
 is "six tasks add a route, commit it and use it" "$(at_once add_route)" 0
 check "a further commit has nothing to do" refused 'nothing to commit' ask config commit
+mkfifo "$work/edited" "$work/resume"
+# overtaken COMMAND...: a task edits and commits, and the command runs in between. Prints the status of its commit.
+overtaken() {
+  (
+    # The shell in between ends with the edit, like sudo.
+    sh -c '"$@"; exit' - "$sluice" --socket /run/r/api.sock \
+      config set hold.time-ms "$((BASHPID % 5000 + 1000))" >/dev/null
+    echo >"$work/edited"
+    read -r <"$work/resume"
+    ask config commit >/dev/null 2>&1 && echo 0 || echo $?
+  ) &
+  read -r <"$work/edited"
+  "$@" >/dev/null 2>&1 || true
+  echo >"$work/resume"
+  wait $!
+}
+commit_and_undo() { ask config commit && ask config rollback; }
+commit_refused() {
+  sysctl -qw net.ipv6.conf.sl-p1.disable_ipv6=1
+  ask config add ports.p1.addresses fd88::1/64 && ask config commit
+}
+is "a commit succeeds if another task has committed its edit" "$(overtaken ask config commit)" 0
+is "but not if it was discarded" "$(overtaken ask config discard)" 1
+is "or rolled back" "$(overtaken commit_and_undo)" 1
+is "or if that commit has failed" "$(overtaken commit_refused)" 1
+sysctl -qw net.ipv6.conf.sl-p1.disable_ipv6=0
+ask config set hold.time-ms 651 >/dev/null
+ask config set hold.time-ms 652 >/dev/null
+is "a script commits two edits" "$(get .changed config commit)" true
+check "and its second commit fails" refused 'nothing to commit' ask config commit
 apply_own() { sed "s/time-ms: [0-9]*/time-ms: 90$1/" "$new" | ask config apply -; }
 is "six tasks apply a file" "$(at_once apply_own)" 0
 

@@ -1,5 +1,4 @@
-// Configuration from scripts: apply and its dry run, commits of concurrent tasks, and the gateway's
-// grants.
+// Configuration from scripts: apply and its dry run, repeated commits, and the gateway's grants.
 #include <filesystem>
 #include <fstream>
 #include <iterator>
@@ -127,25 +126,13 @@ TEST_F(Apply, OnlyTheRouterOfABrokenFileGetsTheRepair) {
   }
 }
 
-TEST_F(Apply, EachTaskThatHasEditedTheCandidateCanCommit) {
-  const auto edit = [&](const char* value) { good({"config", "set", "hold.time-ms", value}); };
-  const auto commit = [&] { return run({"config", "commit"}).status; };
-  edit("1");
-  edit("2");
-  EXPECT_EQ(commit(), kDone);
-  edit("3");
-  EXPECT_EQ(commit(), kDone);
-  EXPECT_EQ(commit(), kDone);
-  EXPECT_EQ(commit(), kFailed) << "three edits, four commits";
-
-  for (const char* undo : {"discard", "rollback"}) {
-    edit("4");
-    edit(undo[0] == 'd' ? "5" : "6");
-    EXPECT_EQ(commit(), kDone);
-    if (undo[0] == 'd') edit("7");
-    good({"config", undo});
-    EXPECT_EQ(commit(), kFailed) << "an edit was lost by a " << undo;
-  }
+TEST_F(Apply, TheSecondCommitOfOneTaskFails) {
+  good({"config", "set", "hold.time-ms", "1"});
+  good({"config", "set", "hold.time-ms", "2"});
+  good({"config", "commit"});
+  const Ran again = run({"config", "commit"});
+  EXPECT_EQ(again.status, kFailed);
+  EXPECT_TRUE(again.err.contains("nothing to commit")) << again.err;
 }
 
 TEST_F(Apply, AValueThatBlocksTheCommitIsPointedOut) {
