@@ -98,9 +98,10 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
 
   // Takes the next bytes of a message.
   void take(std::string_view piece, bool is_text, bool ends_message);
-  // Call this when any bytes arrive, including those of WebSocket control frames.
+  // Call this when any bytes arrive, including those of WebSocket control frames. Clients of the
+  // first revision are not watched, because some of them cannot parse a ping.
   void on_input() {
-    if (is_open()) presence_.handle_input();
+    if (is_open() && supports_revision_) presence_.handle_input();
   }
   // Call this when the sink has room again.
   void on_room();

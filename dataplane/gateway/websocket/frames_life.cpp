@@ -127,7 +127,7 @@ void FrameClient::on_admitted() {
   authentication_.agent().engine().options().holds_cancelled_slots = confirms_cancel_;
   admit();
   heard_ns_ = pool_.clock().now_ns();
-  presence_.handle_input();
+  on_input();
   send_ready(last_client_call_);
   keep_alive();
 }
@@ -303,7 +303,7 @@ void FrameClient::on_room() {
   if (!is_open()) return;
   // A client that is behind is not read, so its frames may have waited.
   heard_ns_ = pool_.clock().now_ns();
-  presence_.handle_input();
+  on_input();
   authentication_.agent().touch();
 }
 
@@ -316,7 +316,7 @@ void FrameClient::on_turn() {
       download(call);
   }
   if (keeps_backlog_) copy_backlog();
-  if (is_open()) {
+  if (is_open() && supports_revision_) {
     const agentlib::Counters& tally = authentication_.agent().engine().tally();
     presence_.set_arrivals(tally[agentlib::Counter::kReceived] +
                            tally[agentlib::Counter::kRefusedStalled]);

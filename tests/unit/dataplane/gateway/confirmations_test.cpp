@@ -139,6 +139,17 @@ TEST_F(GatewayConfirmations, ABlockedProgramWhoseLibraryAnswersGetsItsMessages) 
   }
 }
 
+TEST_F(GatewayConfirmations, AClientOfTheFirstRevisionGetsNoWebSocketPing) {
+  Client old(world_);
+  old.hello(pass_of(3), R"(,"instance":"9")");
+  for (int round = 0; round < 3; ++round) {
+    send("a/b/c/9");
+    EXPECT_EQ(pop_answers(kPart), 1);
+    wait(9000);
+  }
+  EXPECT_EQ(old.pings, 0);
+}
+
 TEST_F(GatewayConfirmations, ReportsTheLatestSettledBatch) {
   enqueue("");
   wait(100);
