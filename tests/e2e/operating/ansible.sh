@@ -22,12 +22,14 @@ import json, sys, yaml
 router, gateway = (yaml.load(open(f"{sys.argv[1]}/{name}.yaml"), yaml.BaseLoader) for name in ("r", "gateway"))
 del router["tenants"]
 print(json.dumps({"sluice_machine": router, "sluice_gateway": gateway["gateway"], "ansible_connection": "local",
+                  "pending": f"{sys.argv[1]}/pending",
                   "ansible_become": False, "ansible_python_interpreter": "/usr/bin/python3"}))
 PYTHON
 mkdir "$work/bin"
 ln -s "$sluice" "$work/bin/sluice"
 cat >"$work/bin/systemctl" <<SCRIPT
 #!/bin/sh
+[ ! -e "$work/systemctl.fails" ] || exit 1
 echo "\$*" >>"$work/systemctl.calls"
 [ "\$1" != reload ] || kill -HUP ${pid_of[g]}
 SCRIPT
@@ -55,7 +57,7 @@ is "check mode predicts a change of the router and of the gateway" "$(play --che
 is "and names the keys" "$(changed_keys)" "$keys"
 is "but changes nothing" "$(files) $(ask config show tenants.main.rate)" "$before 0"
 
-is "the first run changes both, and runs the handler" "$(play)" 'changed=3 failed=0'
+is "the first run changes both, and reloads the gateway" "$(play)" 'changed=3 failed=0'
 is "it changes the predicted keys" "$(changed_keys)" "$keys"
 is "the router uses its new setting" "$(ask config show tenants.main.rate)" 2000000
 is "the gateway is reloaded" "$(cat "$work/systemctl.calls")" 'reload sluice-gateway'
@@ -64,6 +66,13 @@ check "and uses its new setting" wait_for mentions 'Allow-Origin: https://app.ex
 before=$(files)
 is "the second run changes nothing" "$(play)" 'changed=0 failed=0'
 is "the files are the same" "$(files)" "$before"
+origins='{"sluice_origins": ["https://other.example.com"]}'
+touch "$work/systemctl.fails"
+is "a failed reload fails the run" "$(play -e "$origins")" 'changed=1 failed=1'
+rm "$work/systemctl.fails"
+is "the next run repeats only the reload" "$(play -e "$origins") $(grep -c reload "$work/systemctl.calls")" \
+  'changed=1 failed=0 2'
+check "which is no longer pending" test ! -e "$work/pending.reload"
 is "check mode rejects a wrong value" "$(play --check -e sluice_rate=fast)" 'changed=0 failed=1'
 check "and names its key" grep -F 'tenants[0].rate' "$work/play.log"
 finish

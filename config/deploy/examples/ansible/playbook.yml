@@ -8,12 +8,12 @@
   gather_facts: false
   serial: 1 # An error stops the run before it reaches the next router.
   vars:
-    apply_options: --json {{ '--dry-run' if ansible_check_mode else '' }}
+    pending: /run/ansible-sluice-gateway
 
   tasks:
     - name: Apply the router's configuration
       ansible.builtin.command:
-        cmd: sluice config apply - --comment Ansible {{ apply_options }}
+        cmd: sluice config apply - --comment Ansible --json {{ '--dry-run' if ansible_check_mode else '' }}
         stdin: "{{ lookup('ansible.builtin.template', 'sluice.yaml.j2', convert_data=false) }}"
         stdin_add_newline: false
       check_mode: false # In check mode, the command runs with --dry-run.
@@ -31,23 +31,40 @@
         result: "{{ router.stdout | from_json }}"
       when: result.changed or result.needs_restart or not result.router_running
 
-    - name: Apply the gateway's configuration
+    - name: Preview the gateway's configuration
       ansible.builtin.command:
-        cmd: sluice gateway apply - {{ apply_options }}
-        stdin: "{{ lookup('ansible.builtin.template', 'gateway.yaml.j2', convert_data=false) }}"
+        cmd: sluice gateway apply - --json --dry-run
+        stdin: &gateway_text "{{ lookup('ansible.builtin.template', 'gateway.yaml.j2', convert_data=false) }}"
         stdin_add_newline: false
       check_mode: false
       register: gateway
-      changed_when: gateway.rc == 0 and (gateway.stdout | from_json).changed
-      notify: Reload or restart the gateway
+      changed_when: ansible_check_mode and gateway.rc == 0 and (gateway.stdout | from_json).changed
 
-    - name: Show the gateway's changes
-      ansible.builtin.debug:
-        msg: "{{ (gateway.stdout | from_json).changes }}"
-      when: gateway is changed
+    - name: Change the gateway's configuration
+      vars:
+        result: "{{ gateway.stdout | from_json }}"
+      when: result.changed
+      block:
+        - name: Show the gateway's changes
+          ansible.builtin.debug:
+            msg: "{{ result.changes }}"
 
-  handlers:
-    - name: Reload or restart the gateway
-      ansible.builtin.command:
-        cmd: systemctl {{ 'restart' if (gateway.stdout | from_json).needs_restart else 'reload' }} sluice-gateway
-      when: not ansible_check_mode
+        # Unlike a notified handler, this file outlasts a failed run, so the next run tries again.
+        - name: Record that the gateway needs a reload or restart
+          ansible.builtin.file:
+            path: "{{ pending }}.{{ 'restart' if result.needs_restart else 'reload' }}"
+            state: touch
+            mode: "0600"
+          changed_when: false
+
+        - name: Apply the gateway's configuration
+          ansible.builtin.command:
+            cmd: sluice gateway apply -
+            stdin: *gateway_text
+            stdin_add_newline: false
+
+    - name: Restart or reload the gateway if that is pending
+      ansible.builtin.shell:
+        cmd: systemctl {{ item }} sluice-gateway && rm -f {{ pending }}.restart {{ pending }}.reload
+        removes: "{{ pending }}.{{ item }}"
+      loop: [restart, reload]
