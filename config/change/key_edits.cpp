@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/change/candidate.hpp"
 #include "config/change/named_key.hpp"
 #include "config/change/spelling.hpp"
 #include "config/change/typed_key.hpp"
@@ -130,7 +131,7 @@ Status add_entries(Node& document, const NamedKey& key, const KeyEdit& edit) {
   return add_values(document, key, *values);
 }
 
-// Compares an existing item with the one that `add` describes.
+// Compares an existing item with the one that `add` describes, and moves an equal rule.
 Result<std::string> confirm_item(Node& document, const NamedKey& key, const KeyEdit& edit) {
   const std::string name = text_of_path(key.path);
   const auto given = given_keys(key, edit.words, document);
@@ -149,9 +150,10 @@ Result<std::string> confirm_item(Node& document, const NamedKey& key, const KeyE
   }
   const auto moved = place_rule(document, key, edit.position);
   if (!moved) return std::unexpected(moved.error());
-  if (*moved) {
-    return invalid_edit(fmt::format(
-        "{0} already exists at another position; `sluice config move {0}` moves it", name));
+  if (*moved && !edit.is_idempotent) {
+    return invalid_edit(
+        fmt::format("{0} already exists at another position; `sluice config move {0}` moves it{1}",
+                    name, typed_key::kIdempotentHint));
   }
   if (!edit.is_idempotent) {
     return invalid_edit(
@@ -185,11 +187,23 @@ Status already_absent(const KeyEdit& edit, const std::string& why) {
                             : invalid_edit(why + std::string(typed_key::kIdempotentHint));
 }
 
+// Returns the tenant of an `allow` entry in YAML, if that is a name which no tenant has.
+std::optional<std::string> unknown_tenant_in(const Node& document, const KeyEdit& edit) {
+  const auto entry = document_of(fmt::format("{}", fmt::join(edit.words, " ")), {});
+  const Node* const tenant = entry ? entry->find("tenant") : nullptr;
+  if (tenant == nullptr || !typed_key::is_tenant_name(tenant->text) ||
+      find_key("tenants." + tenant->text, document, false))
+    return std::nullopt;
+  return tenant->text;
+}
+
 Status delete_entries(Node& document, const NamedKey& key, const KeyEdit& edit) {
   if (key.info->has_items() && edit.words[0].contains('{')) {
     const auto entries = value_of_key(*key.info, edit.words, document);
-    if (!entries) return std::unexpected(entries.error());
-    return remove_values(document, key, *entries, edit.is_idempotent);
+    if (entries) return remove_values(document, key, *entries, edit.is_idempotent);
+    const auto tenant = unknown_tenant_in(document, edit);
+    if (!tenant) return std::unexpected(entries.error());
+    return remove_values(document, key, list_of_texts({&*tenant, 1}), edit.is_idempotent);
   }
   std::vector<std::string> texts;
   for (const std::string& word : edit.words) {

@@ -297,8 +297,9 @@ Status remove_values(Node& document, const NamedKey& key, Node values, bool may_
     const std::string absent =
         fmt::format("{} does not contain {}", text_of_path(key.path),
                     value.is_scalar() ? value.text : one_line(value, Form::kFlow));
-    if (auto ok = typed_key::check_key(info, {.kind = Node::Kind::kList, .children = {value}}); !ok)
-      return typed_key::invalid_edit(absent + "; " + ok.error().message());
+    const auto valid = typed_key::check_key(info, {.kind = Node::Kind::kList, .children = {value}});
+    if (!valid && !(info.name == "allow" && typed_key::is_tenant_name(value.text)))
+      return typed_key::invalid_edit(absent + "; " + valid.error().message());
     // The default of some lists is not empty, and may contain the value.
     const bool is_known = find_value(document, key.path) != nullptr || info.fallback == "[]" ||
                           info.fallback == "none" || info.required ||

@@ -126,7 +126,8 @@ struct KeySearch {
     if (absent == AbsentItem::kEndsKey) return enter_item(without_quotes(rest), rest.size());
     const std::string plain = without_ordinal(name);
     const auto valid = value_of_key(naming_key(*found.info, plain), {&plain, 1}, document);
-    if (!valid) return std::unexpected(valid.error());
+    if (!valid && !(found.info->name == "allow" && is_tenant_name(plain)))
+      return std::unexpected(valid.error());
     return enter_item(name, typed.size());
   }
 
@@ -172,6 +173,10 @@ std::unexpected<Error> unknown_key(const KeyInfo& parent, const KeyPath& path,
 const KeyInfo& naming_key(const KeyInfo& list, std::string_view name) {
   if (list.find("name") == nullptr) return list.keys.front();
   return *list.find(list.find("id") != nullptr && parse_id(name) ? "id" : "name");
+}
+
+bool is_tenant_name(const std::string& text) {
+  return value_of_key(*all_keys().find("tenants")->find("name"), {&text, 1}, {}).has_value();
 }
 
 std::string without_ordinal(std::string_view name) {

@@ -32,6 +32,8 @@ std::unexpected<Error> unknown_key(const KeyInfo& parent, const KeyPath& path,
                                    std::string_view word);
 // Returns the key in which an item with this name stores it.
 const KeyInfo& naming_key(const KeyInfo& list, std::string_view name);
+// Whether a tenant could have this name. An `allow` entry for a deleted tenant is merely absent.
+bool is_tenant_name(const std::string& text);
 // Returns the name without the "#2" that distinguishes items of the same name.
 std::string without_ordinal(std::string_view name);
 

@@ -41,10 +41,17 @@ inline constexpr Option kRulePositionOptions[] = {
 inline constexpr Parameter kKeyOrAll[] = {
     {"KEY", Kind::kConfigKey,
      "a key or a part of the configuration; default: the whole configuration", true}};
+inline constexpr Parameter kShownKey[] = {
+    {"KEY", Kind::kConfigKey,
+     "a key or a part of the configuration; default: the whole configuration; secret keys are "
+     "masked, so to get a file for 'config apply', copy the router's file, usually "
+     "/etc/sluice/sluice.yaml",
+     true}};
 inline constexpr Parameter kNewFile[] = {
     {"FILE", Kind::kFile,
-     "file that contains the whole new configuration; -: standard input; to apply the changes of "
-     "'config set', use 'sluice config commit' instead"}};
+     "file that contains the whole new configuration; -: standard input; start from a copy of "
+     "the router's file, usually /etc/sluice/sluice.yaml, because 'config show' masks secret keys; "
+     "to apply the changes of 'config set', use 'sluice config commit' instead"}};
 inline constexpr Parameter kCheckedFile[] = {
     {"FILE", Kind::kFile,
      "configuration file to check; -: standard input; the control plane need not be running; "
@@ -98,8 +105,16 @@ inline constexpr Option kCommitOptions[] = {
     kConfirm,
     kComment,
     kRestart,
-    {"all", "", Form::kFlag, Kind::kText, "also commit the changes of other users"}};
-inline constexpr Option kApplyOptions[] = {kConfirm, kComment, kRestart, kPreview};
+    {"all", "", Form::kFlag, Kind::kText, "also commit the changes of other users"},
+    kIdempotent};
+inline constexpr Option kApplyOptions[] = {
+    kConfirm,
+    kComment,
+    kRestart,
+    kPreview,
+    {"if-revision", "N", Form::kValue, Kind::kNumber,
+     "fail unless N is the latest revision in `sluice config history` and the file has not been "
+     "edited since; 0: there must be no revision yet"}};
 inline constexpr Option kPortSwitchOptions[] = {kConfirm, kComment};
 inline constexpr Option kRollbackOptions[] = {kConfirm,
                                               kComment,

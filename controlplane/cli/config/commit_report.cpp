@@ -3,11 +3,13 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <iterator>
 #include <string>
 #include <string_view>
 #include <utility>
 
 #include "controlplane/cli/config/config_changes.hpp"
+#include "controlplane/cli/config/file_effects.hpp"
 #include "controlplane/cli/shell/guide/vocabulary.hpp"
 
 namespace sluice::cli {
@@ -82,10 +84,12 @@ std::string text_of_report(const CommitReport& report, const Paint& paint) {
     differences = beyond_table(differences, *report.effects);
     if (!report.effects->changes.empty()) {
       text = text_of(*report.effects, paint, report.is_running ? "at once" : "at the next start");
-    } else if (differences.empty()) {
+    } else if (differences.empty() && report.file_effects.empty()) {
       text = "the text of the file differs, but its settings are the same\n";
     }
   }
+  for (const std::string& effect : report.file_effects)
+    text += printable(effect) + '\n';
   text += headline(report, paint) + difference_lines(differences, r.file(), r.restarting());
   for (const auto& note : r.notes())
     text += fmt::format("{}: {}\n", paint.warn("warning"), reworded(note));
@@ -117,10 +121,17 @@ CommitReport expected_report(Context& c, const ThisRouter& router,
   // Nothing can be read from a file with a syntax error, so every key counts as new.
   if (!effects) effects = config::effects_of({}, candidate.text, router.file);
   if (effects) report.effects = std::move(*effects);
+  if (detail == Detail::kValues && report.effects) {
+    FileEffects files = file_effects(c.client, router, candidate, report.changed);
+    report.file_effects = std::move(files.changes);
+    std::ranges::move(files.warnings, std::back_inserter(report.effects->notes));
+  }
   return report;
 }
 
 void print_report(Context& c, CommitReport report) {
+  if (c.json && report.changed)
+    report.reply.mutable_notes()->Add(report.file_effects.begin(), report.file_effects.end());
   if (report.effects) {
     for (const std::string& note : std::exchange(report.effects->notes, {}))
       if (std::ranges::count(report.reply.notes(), note) == 0) report.reply.add_notes(note);

@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include "config/change/candidate.hpp"
 #include "config/change/effects.hpp"
@@ -23,6 +25,7 @@ struct CommitReport {
   bool changed = false;  // the file or the running router
   bool is_running = true;
   bool is_dry_run = false;
+  std::vector<std::string> file_effects = {};  // sentences; the JSON has them among the notes
 };
 
 // Returns what is known before the candidate is committed. If the file has been edited since the

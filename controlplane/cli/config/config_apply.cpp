@@ -1,4 +1,6 @@
 // config apply: replaces the whole configuration with a file, or shows what that would change.
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <string>
 #include <utility>
@@ -33,11 +35,34 @@ Status add_pending_changes(Context& c, CommitReport& report) {
   return {};
 }
 
+// Implements --if-revision. The commit itself fails if the file no longer has the text `present`.
+Status check_revision(const Context& c, const config::History& history,
+                      const std::string& present) {
+  if (!c.args.has("if-revision")) return {};
+  const auto newest = history.newest(1);
+  const std::uint32_t latest = newest.empty() ? 0 : newest.front();
+  if (latest != c.args.number("if-revision")) {
+    return fail(ErrorCode::kAlreadyExists,
+                fmt::format("nothing was changed, because the latest revision is {}, not {}; "
+                            "`sluice config history` shows the revisions",
+                            latest, c.args.number("if-revision")));
+  }
+  if (latest == 0) return {};
+  const auto revision = history.read(latest);
+  if (!revision) return std::unexpected(revision.error());
+  if (revision->text == present) return {};
+  return fail(ErrorCode::kAlreadyExists,
+              fmt::format("nothing was changed, because {0} has been edited since revision {1}; "
+                          "`sluice config history {1}` shows the differences",
+                          history.file(), latest));
+}
+
 // Makes the checks of a commit, but takes no lock and writes nothing.
 Outcome preview(Context& c, const ThisRouter& router, const std::string& text) {
   const config::History history(router.file);
   const auto present = history.text();
   if (!present) return std::unexpected(present.error());
+  if (auto ok = check_revision(c, history, *present); !ok) return std::unexpected(ok.error());
   if (auto ok = history.check_settled(); !ok) return std::unexpected(ok.error());
   auto checked = config::check_text(text, history.file(), config::Files::kRead);
   const auto warnings = checked.warnings;
@@ -70,11 +95,15 @@ Outcome config_apply(Context& c) {
   if (!text) return fail(text.error().code(), text.error().message(), ErrorSource::kConfig);
   const auto router = find_router(c, *text);
   if (!router) return std::unexpected(router.error());
-  const auto new_text = [&](const std::string& /*present*/) { return *text; };
+  const config::History history(router->file);
+  const auto new_text = [&](const std::string& present) -> Result<std::string> {
+    const Status ok = apply_preview::check_revision(c, history, present);
+    return ok ? text : std::unexpected(ok.error());
+  };
   auto done = c.args.has("dry-run") ? apply_preview::preview(c, *router, *text)
                                     : commit_edit(c, *router, new_text, Detail::kValues);
   if (done) return done;
-  return std::unexpected(in_given_file(done.error(), config::History(router->file).file(), path));
+  return std::unexpected(in_given_file(done.error(), history.file(), path));
 }
 
 }  // namespace sluice::cli

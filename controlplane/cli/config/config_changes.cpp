@@ -1,7 +1,6 @@
 #include "controlplane/cli/config/config_changes.hpp"
 
 #include <fmt/format.h>
-#include <sys/stat.h>
 
 #include "config/change/candidate.hpp"
 #include "config/change/named_files.hpp"
@@ -9,6 +8,7 @@
 #include "config/os/read_file.hpp"
 #include "config/schema/table_entry.hpp"
 #include "controlplane/cli/config/config_keys.hpp"
+#include "controlplane/cli/config/file_effects.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::cli {
@@ -28,6 +28,12 @@ void write_changes(std::string_view name, const std::vector<ShownChange>& change
         .end_object();
   }
   json.end_array();
+}
+
+// Whether "FILE:" is followed by a line number, or by a key that is missing and so has no line.
+bool is_place_in_text(std::string_view rest) {
+  if (!rest.starts_with(' ')) return !rest.empty() && rest[0] >= '0' && rest[0] <= '9';
+  return rest.substr(0, rest.find(' ', 1)).ends_with(':');
 }
 
 }  // namespace
@@ -99,8 +105,7 @@ Error in_given_file(const Error& error, const std::string& file, const std::stri
   std::string text = error.message();
   const std::string place = file + ":";
   for (auto at = text.find(place); at != std::string::npos; at = text.find(place, at + 1)) {
-    const auto line = at + place.size();
-    if (line < text.size() && text[line] >= '0' && text[line] <= '9') {
+    if (is_place_in_text(std::string_view(text).substr(at + place.size()))) {
       text.replace(at, file.size(), name);
       at += name.size();  // which can contain the name of the file
     }
@@ -163,12 +168,7 @@ std::vector<std::string> edited_named_files(Client& client) {
   std::vector<std::string> notices;
   for (const std::string& name : config::named_files(*config)) {
     const std::string path = config::beside_configuration(file, name);
-    struct stat about{};
-    if (::stat(path.c_str(), &about) != 0) continue;
-    // Unlike the time of modification, this one also changes when an older file is moved here.
-    const auto changed_ns = static_cast<std::uint64_t>(about.st_ctim.tv_sec) * kNsPerSecond +
-                            static_cast<std::uint64_t>(about.st_ctim.tv_nsec);
-    if (changed_ns <= status->control_plane().config_loaded_ns()) continue;
+    if (!was_written_after(path, status->control_plane().config_loaded_ns())) continue;
     notices.push_back(
         path +
         " has changed since the router loaded it; `sluice config reload` applies it, and `sluice "

@@ -17,6 +17,7 @@
 #include "controlplane/cli/config/this_router.hpp"
 #include "controlplane/cli/shell/context.hpp"
 #include "controlplane/cli/shell/handlers.hpp"
+#include "controlplane/cli/shell/idempotent.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::cli {
@@ -179,6 +180,21 @@ bool take_own_edits(History& history) {
   return lock && take_task_edits(history);
 }
 
+// Loads nothing, but warns of edited files that the router does not use yet.
+Outcome report_no_change(Context& c, const ThisRouter& router) {
+  CommitReport report{.reply = {}, .effects = config::Effects(), .is_running = router.is_running};
+  report.reply.set_file(router.is_running ? router.file : History(router.file).target());
+  if (router.is_running) {
+    auto state = c.client.call(api::ConfigStateRequest{});
+    if (!state) return std::unexpected(state.error());
+    report.reply.mutable_differences()->Swap(state->mutable_waiting());
+    for (const auto& notices : {notices_of(*state), edited_named_files(c.client)})
+      report.reply.mutable_notes()->Add(notices.begin(), notices.end());
+  }
+  print_report(c, std::move(report));
+  return kDone;
+}
+
 // `has_edited`: another task has committed the edits of this one.
 Outcome commit_without_candidate(Context& c, const ThisRouter& router, bool has_edited) {
   if (const auto trial = History(router.file).trial()) {
@@ -189,12 +205,20 @@ Outcome commit_without_candidate(Context& c, const ThisRouter& router, bool has_
   }
   const auto same_text = [](const std::string& present) { return present; };
   if (c.args.has("confirm")) return commit_edit(c, router, same_text);  // tries edited files
-  if (const auto notices = edited_named_files(c.client); !notices.empty())
+  const auto notices = edited_named_files(c.client);
+  if (!notices.empty() && !is_idempotent(c))
     return fail(ErrorCode::kNotFound, "there is nothing to commit, but " + notices.front());
-  if (has_edited) return commit_edit(c, router, same_text);
+  if (has_edited && c.args.has("comment")) {
+    c.environment.err(
+        "note: the commit of another task has included these changes, so their revision does not "
+        "have this comment\n");
+  }
+  if (has_edited && notices.empty()) return commit_edit(c, router, same_text);
+  if (is_idempotent(c)) return report_no_change(c, router);
   return fail(ErrorCode::kNotFound,
               "there is nothing to commit; `sluice config set` and `add` start a change, and "
-              "`sluice config history` shows what others have committed");
+              "`sluice config history` shows what others have committed\nwith --idempotent, this "
+              "is not an error");
 }
 
 // The rejected value may come from an earlier command, and blocks every later commit.

@@ -13,6 +13,7 @@
 
 #include "config/change/candidate.hpp"
 #include "config/change/key_edits.hpp"
+#include "config/change/named_key.hpp"
 #include "config/change/next_start.hpp"
 #include "config/change/rewrite.hpp"
 #include "config/change/spelling.hpp"
@@ -152,6 +153,40 @@ Result<config::KeyEdit> edit_of(const Context& c) {
   return edit;
 }
 
+// Explains why a rule of the rules file cannot be named in a position.
+Outcome with_rules_file_hint(Context& c, const config::KeyEdit& edit, Outcome done) {
+  std::string_view other = edit.position.other;
+  if (other.starts_with("rules.")) other.remove_prefix(other.find('.') + 1);
+  if (done || other.empty() || !done.error().message().starts_with("there is no rule")) return done;
+  const auto history = history_of(c);
+  if (!history) return done;
+  const auto candidate = candidate_of(*history);
+  if (!candidate) return done;
+  const auto config = config::parse(candidate->text, history->file(), config::Files::kRead);
+  const auto is_other = [&](const auto& rule) { return rule.name == other; };
+  if (!config || std::ranges::none_of(config->file_rules, is_other)) return done;
+  return wrong_usage(
+      fmt::format("rule '{}' is in the rules file {}, whose rules always come after those in "
+                  "`rules`; omit the position, or edit that file",
+                  other, printable(config->rules_file)));
+}
+
+// Names the commands that delete the `allow` entries for a tenant that has been deleted.
+void note_allow_entries(const Context& c, const Node& document, const Node& deleted) {
+  const Node* const tenants = document.find("tenants");
+  if (tenants == nullptr) return;
+  for (const std::string& tenant : config::names_of_items(*tenants)) {
+    for (const Node& own : deleted.children) {
+      const config::KeyPath entry{"tenants", tenant, "allow", own.text};
+      if ((own.key != "id" && own.key != "name") || find_value(document, entry) == nullptr)
+        continue;
+      c.environment.err(fmt::format(
+          "note: tenant {} still allows the deleted tenant; run `sluice config delete {}`\n",
+          printable(tenant), printable(config::text_of_path(entry))));
+    }
+  }
+}
+
 // The effects of a change are found without reading the rules file, whose rules come last.
 void note_hidden_file_rules(const History& history, const Candidate& candidate,
                             std::vector<std::string>& notes) {
@@ -206,13 +241,22 @@ Outcome config_add(Context& c) {
     return {};
   };
   const bool has_position = edit->position.kind != config::RulePosition::Kind::kAny;
-  return change(c, add, has_position ? Places::kAsEdited : Places::kRestored);
+  return with_rules_file_hint(c, *edit,
+                              change(c, add, has_position ? Places::kAsEdited : Places::kRestored));
 }
 
 Outcome config_delete(Context& c) {
   const auto edit = edit_of(c);
   if (!edit) return std::unexpected(edit.error());
-  return change(c, [&](Node& document) { return config::delete_key(document, *edit); });
+  return change(c, [&](Node& document) {
+    const auto key = config::find_key(edit->key, document, false);
+    const bool is_tenant = key && key->is_item && key->info->name == "tenants";
+    const Node* const found = is_tenant ? find_value(document, key->path) : nullptr;
+    const Node tenant = found != nullptr ? *found : Node();
+    auto deleted = config::delete_key(document, *edit);
+    if (deleted && is_tenant) note_allow_entries(c, document, tenant);
+    return deleted;
+  });
 }
 
 Outcome config_move(Context& c) {
@@ -220,7 +264,8 @@ Outcome config_move(Context& c) {
   if (!edit) return std::unexpected(edit.error());
   if (edit->position.kind == config::RulePosition::Kind::kAny)
     return wrong_usage("specify the position with --before, --after, --first or --last");
-  return change(c, [&](Node& document) { return config::move_rule(document, *edit); });
+  return with_rules_file_hint(
+      c, *edit, change(c, [&](Node& document) { return config::move_rule(document, *edit); }));
 }
 
 Outcome config_diff(Context& c) {

@@ -24,6 +24,15 @@ repeats 2 config delete ports.p2.addresses fd77:2:0::1/64
 check "the changes are committed" ask config commit
 check "a repeated step can be committed, too" ask config add tenants.lab seal=off --idempotent
 check "which changes nothing" mentions 'nothing changed' ask config commit
+repeats 2 config add tenants.one.allow.lab capabilities=x
+teardown() {
+  ask config delete tenants.one.allow.lab --idempotent && ask config delete tenants.lab --idempotent &&
+    ask config commit --idempotent
+}
+check "a teardown works" teardown
+check "and can be repeated" teardown
+is "a commit can be repeated" "$(changed config commit)" false
+check "but not without the option, which it names" exits_with 1 --idempotent ask config commit
 check "another route is an error" exits_with 2 'via differs' \
   ask config add routes.10.50.0.0/16 via=10.77.1.3 --idempotent
 

@@ -37,7 +37,23 @@ predicts "a removed tenant" 'true false tenants.research'
 check "the file is still a link" test -L "$work/r.yaml"
 predicts "the same file again" 'false false'
 openssl rand -hex 32 >"$work/main.key"
+notes() { get '.notes[]' config apply "$new" --dry-run; }
+check "a changed key file is named" mentions '^tenants.main.token-key-file: .*/main.key has changed' notes
+check "with a warning" mentions 'passes and tokens of tenant main stop working' notes
 predicts "a changed key file" 'true false'
+cp "$work/main.key" "$work/old.key"
+openssl rand -hex 32 >"$work/main.key"
+sed -i 's/main.key/&, previous-token-key-file: old.key/' "$new"
+is "a rotation causes no warning" "$(notes | cut -d: -f1)" tenants.main.token-key-file
+echo 'rules: []' >"$work/rules.yaml"
+echo 'rules-file: rules.yaml' >>"$new"
+ask config apply "$new" >/dev/null
+echo 'rules: [{name: a, tenant: 1, literal: aaa, action: drop}]' >"$work/rules.yaml"
+touch "$work/main.key"
+is "only the file with new content is named" "$(notes | cut -d: -f1)" rules-file
+check "also by the apply" mentions '^rules-file: .*/rules.yaml has changed' ask config apply "$new"
+echo 'hold: {time-ms: 600}' >>"$live"
+check "an apply says that it overwrites an edit" mentions '^this overwrites edits' ask config apply "$new"
 sed -i 's/^dataplane:/&\n  burst: 16/' "$new"
 predicts "a key that needs a restart" 'true true dataplane.burst'
 predicts "a key that still waits" 'false true'
@@ -129,7 +145,7 @@ overtaken() {
       config set hold.time-ms "$((BASHPID % 5000 + 1000))" >/dev/null
     echo >"$work/edited"
     read -r <"$work/resume"
-    ask config commit >/dev/null 2>&1 && echo 0 || echo $?
+    ask config commit --comment mine >"$work/overtaken" 2>&1 && echo 0 || echo $?
   ) &
   read -r <"$work/edited"
   "$@" >/dev/null 2>&1 || true
@@ -142,6 +158,7 @@ commit_refused() {
   ask config add ports.p1.addresses fd88::1/64 && ask config commit
 }
 is "a commit succeeds if another task has committed its edit" "$(overtaken ask config commit)" 0
+check "which says that its comment is lost" mentions 'does not have this comment' cat "$work/overtaken"
 is "but not if it was discarded" "$(overtaken ask config discard)" 1
 is "or rolled back" "$(overtaken commit_and_undo)" 1
 is "or if that commit has failed" "$(overtaken commit_refused)" 1

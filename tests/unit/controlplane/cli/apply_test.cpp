@@ -104,6 +104,62 @@ TEST_F(Apply, AWrongFileIsRejectedUnderItsOwnName) {
   EXPECT_EQ(read("sluice.yaml") + read("gateway.yaml"), kRouter + kGateway);
 }
 
+TEST_F(Apply, AnEmptyFileIsRejectedUnderItsOwnName) {
+  const std::string given = write("new/a.yaml", "");
+  const Ran ran = run({"config", "apply", given});
+  EXPECT_TRUE(ran.err.contains(given + ": ports: is missing")) << ran.err;
+  EXPECT_FALSE(ran.err.contains("sluice.yaml")) << ran.err;
+}
+
+TEST_F(Apply, ItSaysThatItRepairsOrCreatesTheFile) {
+  const std::string given = write("new/a.yaml", kRouter);
+  const std::string file = write("sluice.yaml", kRouter + "  oops: [\n");
+  EXPECT_TRUE(good({"config", "apply", given, "--dry-run"}).contains("this repairs " + file));
+  std::filesystem::remove(file);
+  EXPECT_TRUE(good({"config", "apply", given}).contains("this creates " + file));
+}
+
+TEST_F(Apply, AReplacedKeyCausesAWarningUnlessItStaysAsThePreviousOne) {
+  const auto warns = [&](const std::string& more) {
+    const std::string given =
+        write("new/a.yaml", kMachine + "tenants: [{id: 1, name: main, token-key: " +
+                                std::string(32, 'b') + more + "}]\n");
+    return good({"config", "apply", given, "--dry-run"}).contains("of tenant main stop working");
+  };
+  EXPECT_TRUE(warns(""));
+  EXPECT_TRUE(warns(", previous-token-key: " + std::string(32, 'c')));
+  EXPECT_FALSE(warns(", previous-token-key-file: main.key"));
+}
+
+TEST_F(Apply, ARevisionCanBeRequired) {
+  const std::string given = write("new/a.yaml", kRouter + "# new\n");
+  const std::string latest =
+      json({"config", "apply", given, "--if-revision", "0"})["revision"].dump();
+  write("new/a.yaml", kRouter);
+  const auto expect_refusal = [&](const std::string& revision, std::string_view reason) {
+    for (const char* option : {"--dry-run", "--no-color"}) {
+      const Ran ran = run({"config", "apply", given, "--if-revision", revision, option});
+      EXPECT_EQ(ran.status, kFailed);
+      EXPECT_TRUE(ran.err.contains(reason)) << ran.err;
+    }
+    EXPECT_NE(read("sluice.yaml"), kRouter);
+  };
+  expect_refusal("0", "the latest revision is " + latest);
+  write("sluice.yaml", kRouter + "# by hand\n");
+  expect_refusal(latest, "has been edited since");
+  write("sluice.yaml", kRouter + "# new\n");
+  good({"config", "apply", given, "--if-revision", latest});
+  EXPECT_EQ(read("sluice.yaml"), kRouter);
+}
+
+TEST_F(Apply, TheGatewayAcceptsTheOptionForEveryEdit) {
+  for (const Words& words : {Words{"gateway", "set", "limits.agents", "7", "--idempotent"},
+                             Words{"gateway", "unset", "limits.agents", "--idempotent"}}) {
+    EXPECT_EQ(json(words)["changed"], true);
+    EXPECT_EQ(good(words), "nothing changed\n");
+  }
+}
+
 TEST_F(Apply, RelativePathsStartBesideALink) {
   std::filesystem::rename(folder_ + "/sluice.yaml", folder_ + "/new/target.yaml");
   std::filesystem::create_symlink("new/target.yaml", folder_ + "/sluice.yaml");

@@ -69,7 +69,8 @@ TEST_F(Edits, ARepetitionFailsOnlyWithoutTheOption) {
 TEST_F(Edits, AnItemThatDiffersIsStillAnError) {
   expect_error({"add", "tenants.a", "rate=3M", "--idempotent"}, "rate differs");
   expect_error({"add", "tenants.a", "seal=offered", "--idempotent"}, "seal differs");
-  expect_error({"add", "rules.r3", "tenant=1", "--first", "--idempotent"}, "another position");
+  expect_error({"add", "rules.r3", "tenant=1", "--first"}, "another position");
+  expect_error({"add", "rules.r3", "tenant=2", "--first", "--idempotent"}, "tenant differs");
   expect_error({"add", "tenants.b.allow", "1", "--idempotent"}, "another entry");
   expect_error({"delete", "tenants.b.allow", "{tenant: 1, capabilities: []}", "--idempotent"},
                "another entry");
@@ -77,6 +78,51 @@ TEST_F(Edits, AnItemThatDiffersIsStillAnError) {
   const auto same = run({"add", "tenants.a", "rate=2000k", "seal=off", "--idempotent"});
   EXPECT_EQ(same.out, "nothing changed\n");
   EXPECT_TRUE(same.err.contains("tenants.a keeps its other keys: allow")) << same.err;
+}
+
+TEST_F(Edits, AnAllowEntryOfADeletedTenantIsAlreadyGone) {
+  EXPECT_TRUE(run({"delete", "tenants.b"}).err.contains("config delete tenants.a.allow.b`"));
+  EXPECT_TRUE(changes({"delete", "tenants.a.allow.b"}));
+  good({"commit"});
+  for (const Words& words :
+       std::vector<Words>{{"delete", "tenants.a.allow.b"},
+                          {"delete", "tenants.a.allow", "b"},
+                          {"delete", "tenants.a.allow", "{tenant: b, capabilities: [x]}"},
+                          {"delete", "tenants.gone.allow.b"}}) {
+    EXPECT_FALSE(changes(words));
+    expect_error(words, "with --idempotent");
+  }
+  expect_error({"delete", "tenants.a.allow", "{tenant: a, capab: []}", "--idempotent"}, "allow");
+  expect_error({"set", "tenants.a.allow.b.capabilities", "x"}, "'b'");
+}
+
+TEST_F(Edits, DeletingATenantNamesTheAllowEntriesWithItsNumber) {
+  good({"add", "tenants.c", "allow=b"});
+  EXPECT_TRUE(run({"delete", "tenants.b"}).err.contains("config delete tenants.c.allow.2`"));
+}
+
+TEST_F(Edits, ARepeatedScriptEndsWithTheSameOrderOfRules) {
+  std::vector<std::string> texts;
+  for (int round = 0; round < 2; ++round) {
+    for (const char* rule : {"rules.x", "rules.y"})
+      changes({"add", rule, "tenant=1", "literal=xxx", "action=count", "--first"});
+    EXPECT_EQ(changes({"add", "rules.r3", "tenant=1", "--before", "r2"}), round == 0);
+    EXPECT_EQ(changes({"commit"}), round == 0);
+    texts.push_back(read());
+  }
+  EXPECT_EQ(texts[0], texts[1]);
+  EXPECT_LT(texts[1].find("name: y"), texts[1].find("name: x"));
+  EXPECT_TRUE(texts[1].ends_with(kFirst + kThird + kSecond)) << texts[1];
+  EXPECT_FALSE(changes({"commit"}));
+}
+
+TEST_F(Edits, APositionCannotNameARuleOfTheRulesFile) {
+  std::ofstream(folder_ + "/more.yaml")
+      << "rules: [{name: late, tenant: 2, literal: lll, action: count}]\n";
+  write(kWhole + "rules-file: more.yaml\n");
+  expect_error({"add", "rules.x", "tenant=2", "literal=xxx", "action=drop", "--before", "late"},
+               "'late' is in the rules file more.yaml");
+  expect_error({"move", "rules.r1", "--after", "rules.late"}, "is in the rules file");
 }
 
 TEST_F(Edits, TheOptionHidesNoTypingError) {
