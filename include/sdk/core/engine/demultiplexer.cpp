@@ -137,7 +137,7 @@ void Demultiplexer::handle_frame(const Received& in, std::uint64_t now_ns) {
   Peer* peer = identify_sender(in, frame, now_ns);
   if (peer == nullptr) return;
   transport_.handle_features(*peer, frame);
-  transport_.peers().note_packet(*peer, frame, in.payload.size(), now_ns);
+  transport_.peers().handle_packet(*peer, frame, in.payload.size(), now_ns);
   if (frame.is_addressed_to(inputs_.options.incarnation))
     handle_acknowledgement(*peer, in, frame, now_ns);
   switch (kind) {

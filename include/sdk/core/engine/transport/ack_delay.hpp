@@ -49,7 +49,7 @@ class AllowedAckDelay {
 };
 
 // Recognises a steady flow of packets at the receiver. Short calls, the beginning of a flow and the
-// packets after a loss are none, and are acknowledged at once.
+// packets after a loss are not steady, and are acknowledged at once.
 class SteadyFlow {
  public:
   // Counts a packet, and returns whether it belongs to such a flow.

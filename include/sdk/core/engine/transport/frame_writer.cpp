@@ -35,7 +35,7 @@ bool FrameWriter::write_next(Peer& peer, Datagram& out, std::uint64_t now_ns) {
   } else if (const auto fragment = next_fragment(peer, now_ns)) {
     write_fragment(peer, *fragment, out, now_ns);
     if (peer.supports(agent_feature::kShared)) coalesce(peer, *fragment, out, now_ns);
-    if (peer.sender().path().is_crowded())
+    if (peer.sender().path().has_small_share())
       peer.keep_share(out.head_bytes + out.body.size() + inputs_.options.sealed_bytes, now_ns);
   } else if (peer.pop_echo_request()) {
     write_head(out, peer.id(), FrameKind::kProbe, nullptr, now_ns);
@@ -93,7 +93,7 @@ void FrameWriter::write_ack(Peer& peer, Datagram& out, std::uint64_t now_ns) {
   const bool has_share =
       peers_.is_downlink_congested() && peers_.downlink_share(peer) != SharedLink::kUnlimited;
   AckWriter ack(out.head.frame);
-  // Without an allowance to speak of, the credit also limits senders that ignore the hints.
+  // The allowance is minimal, so that the credit also limits senders that ignore the hints.
   ack.set_allowance_bytes(has_share ? 1 : peers_.allowance());
   ack.set_socket_drops(tally_[Counter::kDroppedSocket]);
   if (delay_us == 0 && !has_share) return;

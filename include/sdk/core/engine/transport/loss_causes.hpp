@@ -9,13 +9,13 @@ namespace sluice::agentlib {
 // The share of the last few hundred datagrams that was lost.
 class LossRate {
  public:
-  void note_arrived() noexcept {
+  void record_arrival() noexcept {
     constexpr std::uint32_t kRemembered = 512;
     if (++arrived_ != kRemembered) return;
     arrived_ /= 2;
     lost_ /= 2;
   }
-  void note_lost() noexcept { ++lost_; }
+  void record_loss() noexcept { ++lost_; }
   // Returns whether it is about 3 % at most. A sender that overloads a link loses more.
   bool is_low() const noexcept { return lost_ <= 3 + (arrived_ / 32); }
 

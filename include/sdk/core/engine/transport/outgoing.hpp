@@ -57,8 +57,8 @@ struct Outgoing : InBlock {
     return kind == FrameKind::kPiece && (flags & frame_flag::kPart) != 0;
   }
   bool has_bytes_to_send() const noexcept { return !lost.empty() || next < payload.size(); }
-  // Returns whether the receiver keeps having no room for this reply or chunk. It then gets only
-  // one short fragment at a time, until one is acknowledged.
+  // Returns whether the receiver has repeatedly lacked capacity for this reply or chunk. It then
+  // gets only one short fragment at a time, until one is acknowledged.
   bool is_stalled() const noexcept { return holds >= 3 && !is_numbered(); }
   // Whether it belongs to the same message or reply in parts.
   bool is_beside(const Outgoing& other) const noexcept {
@@ -106,7 +106,7 @@ struct Outgoing : InBlock {
   std::uint32_t next = 0;                         // first byte that was never sent
   std::vector<Range> lost;                        // to be sent again
   std::uint32_t in_flight = 0;                    // packets
-  std::uint32_t soundings = 0;                    // of those: see Sender::sound()
+  std::uint32_t short_probes = 0;                 // among those packets
   std::uint32_t sent = 0;                         // packets
   std::uint32_t denied = 0;                       // packets that certainly did not arrive
   std::uint32_t first_packet = 0;
@@ -114,7 +114,7 @@ struct Outgoing : InBlock {
   std::uint32_t follows = 0;       // the first packet of its latest shared datagram; 0: none
   std::uint32_t follower = 0;      // its own packet in that datagram
   std::uint32_t first_repeat = 0;  // the first packet with bytes that were sent before; 0: none
-  std::uint64_t heard_ns = 0;      // when a piece was last acknowledged; 0: none yet
+  std::uint64_t heard_ns = 0;      // when a fragment was last acknowledged; 0: none yet
   std::uint64_t hold_ns = 0;       // nothing is sent before this time
   std::uint64_t proof_due_ns = kNever;  // see proof_deadline_ns()
   std::uint16_t passed = 0;             // by more urgent messages, while it had no number

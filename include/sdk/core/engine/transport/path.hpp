@@ -41,7 +41,7 @@ class Path {
   }
   // Returns whether so many paths share a link that this one gets only a few datagrams.
   // Before its first acknowledgement, the other agent can say so only with a tiny credit.
-  bool is_crowded() const noexcept { return share() < 4 * kPiece || credit_ < 2 * kPiece; }
+  bool has_small_share() const noexcept { return share() < 4 * kPiece || credit_ < 2 * kPiece; }
   // Returns the pause after a datagram that makes the sender keep such a small share.
   std::uint64_t pause_ns(std::uint64_t datagram_bytes) const noexcept {
     if (!is_own_link_congested_ && peer_share_ == SharedLink::kUnlimited) return 0;

@@ -60,13 +60,14 @@ class PathSize {
     sent_ns_ = sent_ns;
   }
   // Call this when a short datagram stays unanswered too. Earlier losses then prove nothing.
-  void note_outage(std::uint64_t now_ns) noexcept { evidence_ns_ = now_ns; }
+  void record_outage(std::uint64_t now_ns) noexcept { evidence_ns_ = now_ns; }
   // Lowers the size if long datagrams were lost three times, and none of them has arrived since.
   // Chance can look the same, so the size holds only briefly at first. Returns whether it did.
-  // On a crowded link, short datagrams fit into a full queue more often, so it takes more losses.
-  bool narrow(bool is_crowded, std::uint64_t now_ns) noexcept {
+  // On an overloaded link, short datagrams fit into a full queue more often, so it takes more
+  // losses.
+  bool narrow(bool has_small_share, std::uint64_t now_ns) noexcept {
     constexpr std::uint32_t kMaxTimes = 8;  // about 10 minutes, as in RFC 8899, 5.1.1
-    if (losses_ < (is_crowded ? 6 : 3)) return false;
+    if (losses_ < (has_small_share ? 6 : 3)) return false;
     most_ = below(lost_);
     blocked_ = too_long_ = lost_;
     lost_ = losses_ = passed_ = 0;

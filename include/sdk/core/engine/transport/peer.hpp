@@ -70,11 +70,11 @@ class Peer {
   void pace(Throttle& throttle, std::uint64_t now_ns) noexcept {
     throttle.sent(pacing_.next_ns, now_ns);
   }
-  // Call this for each datagram with fragments on a crowded path. Delays the next one.
+  // Call this for each datagram with fragments on a path with a small share. Delays the next one.
   void keep_share(std::size_t datagram_bytes, std::uint64_t now_ns) noexcept;
   // Returns whether the next fragment must still wait. If so, next_ns() includes the wait's end.
   bool wait_for_pacing(std::uint64_t now_ns) noexcept {
-    pacing_.is_waiting = now_ns < pacing_.next_ns && !sender_.has_sounding();
+    pacing_.is_waiting = now_ns < pacing_.next_ns && !sender_.has_short_probe();
     return pacing_.is_waiting || sender_.waits_for_pacer(now_ns);
   }
 
@@ -199,7 +199,7 @@ class Peer {
     bool echo = false;     // asks for an echo, which programs without this library also send
     bool timeout = false;  // announces requested_timeout_s()
   };
-  // Spaces out the fragments to the peer under a rate limit, or on a crowded path.
+  // Spaces out the fragments to the peer under a rate limit, or on a path with a small share.
   struct Pacing {
     std::uint64_t next_ns = 0;  // No fragment is sent before this time.
     bool is_waiting = false;    // The peer's timer must fire at that time.

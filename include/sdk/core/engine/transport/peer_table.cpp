@@ -35,8 +35,8 @@ bool PeerTable::remove_if_idle(Peer& peer, std::uint64_t now_ns) {
   first_transfer_ = std::max(first_transfer_, sender.next_transfer());
   if (packets_between(first_packet_, sender.next_packet()) > 0)
     first_packet_ = sender.next_packet();
-  uplink_.set_active(entry.uplink, false);
-  downlink_.set_active(entry.downlink, false);
+  uplink_.set_expected(entry.uplink, false);
+  downlink_.set_expected(entry.downlink, false);
   timers_.remove(entry);
   last_found_ = nullptr;
   peers_.erase(Id(peer.id()));
@@ -53,24 +53,28 @@ std::vector<Peer*> PeerTable::all() {
 
 void PeerTable::schedule(Peer& peer) {
   auto& entry = static_cast<Entry&>(peer);
+  if (has_many_peers_) {
+    uplink_.advance(inputs_.now_ns);
+    downlink_.advance(inputs_.now_ns);
+    share_uplink(entry);
+  }
   update_expected(entry);
-  if (has_many_peers_) share_uplink(entry);
-  // An acknowledged sounding has shown a loss, whose repair must not add to the overload.
-  if (peer.sender().sounded_ns() == inputs_.now_ns && peer.sender().path().is_crowded())
-    peer.keep_share(Path::kPiece, inputs_.now_ns);
   if (entry.is_ready) return;
   entry.is_ready = true;
   ready_.push(&entry);
 }
 
 void PeerTable::share_uplink(Entry& peer) noexcept {
+  constexpr std::uint32_t kFullPacketBytes = PathSize::kEthernet;
   Sender& sender = peer.sender();
   const bool has_backlog = sender.has_backlog();
   const Sender::Delivery delivery = sender.pop_delivery();
-  if (!has_backlog && !peer.uplink.is_active) return;
+  if (!has_backlog && !peer.uplink.is_expected) return;
   if (delivery.arrived_bytes != 0 || delivery.lost_bytes != 0)
-    uplink_.note(peer.uplink, delivery.arrived_bytes, delivery.lost_bytes, inputs_.now_ns);
-  uplink_.set_active(peer.uplink, has_backlog);
+    uplink_.record(peer.uplink, delivery.arrived_bytes, delivery.lost_bytes, inputs_.now_ns);
+  if (delivery.late_packets != 0)
+    uplink_.record_late(peer.uplink, delivery.late_packets * kFullPacketBytes, inputs_.now_ns);
+  uplink_.set_expected(peer.uplink, has_backlog);
   sender.path().set_own_share(has_backlog ? uplink_.share(peer.uplink) : SharedLink::kUnlimited,
                               uplink_.is_congested());
 }
@@ -78,17 +82,17 @@ void PeerTable::share_uplink(Entry& peer) noexcept {
 // The lost packets are assumed to be of the same message as this one.
 void PeerTable::count_packet(Peer& peer, FrameView frame, std::size_t bytes,
                              std::uint64_t now_ns) noexcept {
-  constexpr std::int32_t kMaxGap = 64;
   auto& entry = static_cast<Entry&>(peer);
-  std::int32_t gap =
-      entry.next_packet == 0 ? 0 : packets_between(entry.next_packet, frame.packet());
-  if (gap < 0 && gap > -kMaxGap) return;  // The packet is late.
-  if (gap < 0 || gap > kMaxGap) gap = 0;  // There was an outage or a restart.
-  entry.next_packet = frame.packet() + 1;
-  const std::size_t each =
-      sizeof(Frame) + std::min(FragmentView(frame).message_bytes(), Path::kPiece);
-  downlink_.note(entry.downlink, static_cast<std::uint32_t>(bytes),
-                 static_cast<std::uint32_t>(gap * each), now_ns);
+  const auto packet_bytes = static_cast<std::uint32_t>(
+      sizeof(Frame) + std::min(FragmentView(frame).message_bytes(), Path::kPiece));
+  downlink_.advance(now_ns);
+  socket_drops_.update(tally_[Counter::kDroppedSocket], now_ns);
+  if (entry.gaps.fill(frame.packet()))
+    return downlink_.record_late(entry.downlink, packet_bytes, now_ns);
+  const std::uint32_t gap = entry.gaps.add(frame.packet());
+  const bool is_loss = gap != 0 && !socket_drops_.explain(gap, now_ns);
+  downlink_.record(entry.downlink, static_cast<std::uint32_t>(bytes),
+                   is_loss ? gap * packet_bytes : 0, now_ns);
 }
 
 void PeerTable::rotate() {
@@ -100,19 +104,23 @@ void PeerTable::end_turn(std::uint64_t latest_ns) {
   peer.sender().begin_turn();
   peer.is_ready = false;
   update_expected(peer);  // It may have been sent a request.
+  if (has_many_peers_) {
+    const std::uint64_t transfer = peer.sender().next_transfer();
+    if (std::exchange(peer.next_transfer, transfer) != transfer) downlink_.activate(peer.downlink);
+  }
   const std::uint64_t due_ns = std::min(peer.next_ns(), latest_ns);
   timers_.set(peer, due_ns != kNever ? due_ns : peer.heard_ns() + limits::kForgetNs);
 }
 
 std::uint16_t PeerTable::credit() const noexcept {
   const std::uint32_t kib =
-      inputs_.options.socket_bytes / std::max(downlink_.active_users(), 1U) >> 10;
+      inputs_.options.socket_bytes / std::max(downlink_.expected_users(), 1U) >> 10;
   return static_cast<std::uint16_t>(std::clamp<std::uint32_t>(kib, 3, UINT16_MAX));
 }
 
 std::uint64_t PeerTable::allowance() const noexcept {
   const std::uint64_t free = memory_.limit() - std::min(memory_.limit(), memory_.used());
-  return (free / 2 / std::max(downlink_.active_users(), 1U)) + 1;
+  return (free / 2 / std::max(downlink_.expected_users(), 1U)) + 1;
 }
 
 }  // namespace sluice::agentlib

@@ -11,7 +11,9 @@
 #include <utility>
 #include <vector>
 
+#include "sdk/core/engine/common/counters.hpp"
 #include "sdk/core/engine/common/options.hpp"
+#include "sdk/core/engine/transport/packet_gaps.hpp"
 #include "sdk/core/engine/transport/peer.hpp"
 #include "sdk/core/engine/transport/shared_link.hpp"
 
@@ -19,7 +21,8 @@ namespace sluice::agentlib {
 
 class PeerTable {
  public:
-  PeerTable(const EngineInputs& inputs, MemoryBudget& memory) : inputs_(inputs), memory_(memory) {}
+  PeerTable(const EngineInputs& inputs, MemoryBudget& memory, const Counters& tally)
+      : inputs_(inputs), memory_(memory), tally_(tally) {}
 
   // Returns null if the agent is not known.
   [[gnu::always_inline]] Peer* find(const Id& id) {
@@ -75,7 +78,8 @@ class PeerTable {
   std::uint64_t allowance() const noexcept;
 
   // Call this for each frame of the peer. Gaps in the packet numbers show losses on the downlink.
-  void note_packet(Peer& peer, FrameView frame, std::size_t bytes, std::uint64_t now_ns) noexcept {
+  void handle_packet(Peer& peer, FrameView frame, std::size_t bytes,
+                     std::uint64_t now_ns) noexcept {
     if (has_many_peers_ && frame.packet() != 0) count_packet(peer, frame, bytes, now_ns);
   }
   // Returns how many bytes the peer may send in a round trip, or SharedLink::kUnlimited.
@@ -99,8 +103,9 @@ class PeerTable {
     using Peer::Peer;
     SharedLink::User uplink;
     SharedLink::User downlink;
-    std::uint32_t next_packet = 0;  // the one that is expected from the peer, or 0
-    bool is_ready = false;          // It is in ready_.
+    PacketGaps gaps;
+    std::uint64_t next_transfer = 0;  // of its sender, after its latest turn
+    bool is_ready = false;            // It is in ready_.
   };
 
   // Searches the map, and caches the result, which may be null, in `last_found_`.
@@ -108,7 +113,7 @@ class PeerTable {
   // Moves current() to the back of the queue.
   void rotate();
   void update_expected(Entry& peer) noexcept {
-    downlink_.set_active(peer.downlink, !peer.incoming().empty() || peer.owes_replies());
+    downlink_.set_expected(peer.downlink, !peer.incoming().empty() || peer.owes_replies());
   }
   void count_packet(Peer& peer, FrameView frame, std::size_t bytes, std::uint64_t now_ns) noexcept;
   // Reports the fate of the peer's packets to the uplink, and gives its path the current share.
@@ -116,6 +121,7 @@ class PeerTable {
 
   const EngineInputs& inputs_;
   MemoryBudget& memory_;
+  const Counters& tally_;
   std::unordered_map<Id, std::unique_ptr<Entry>, IdHash> peers_;
   mutable Peer* last_found_ = nullptr;
   Timers<Entry> timers_;
@@ -125,7 +131,8 @@ class PeerTable {
   std::uint64_t first_transfer_ = 1;
   std::uint32_t first_packet_ = 1;
   SharedLink uplink_;
-  SharedLink downlink_;          // Its active users also share credit() and allowance().
+  SharedLink downlink_;  // Its expected users also share credit() and allowance().
+  OwnSocketDrops socket_drops_;
   bool has_many_peers_ = false;  // There have been enough peers for the links to matter.
 };
 

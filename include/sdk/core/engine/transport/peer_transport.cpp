@@ -21,7 +21,7 @@ bool is_quiet(const Peer& peer, std::uint64_t now_ns) noexcept {
 }  // namespace
 
 PeerTransport::PeerTransport(EngineInputs& inputs, MemoryBudget& memory, Counters& tally)
-    : inputs_(inputs), tally_(tally), peers_(inputs, memory) {}
+    : inputs_(inputs), tally_(tally), peers_(inputs, memory, tally) {}
 
 // ---- Sending and timers.
 
@@ -40,9 +40,9 @@ void PeerTransport::send_cancel(Peer& peer, std::uint64_t transfer) {
 std::uint64_t PeerTransport::delayed_ns(const Peer& peer) const noexcept {
   constexpr std::uint64_t kRecentNs = 30 * kNsPerSecond;
   const std::uint64_t overloaded_ns = peers_.overloaded_ns();
-  const bool is_congested = peer.sender().path().is_crowded() ||
+  const bool is_congested = peer.sender().path().has_small_share() ||
                             (overloaded_ns != 0 && peer.heard_ns() < overloaded_ns + kRecentNs);
-  return is_congested ? peer.heard_ns() : peer.sender().sounded_ns();
+  return is_congested ? peer.heard_ns() : peer.sender().short_probe_acked_ns();
 }
 
 void PeerTransport::repeat_all() {
@@ -113,7 +113,12 @@ void PeerTransport::handle_acknowledgement(Peer& peer, const Envelope& envelope,
                                            std::uint64_t now_ns, Sender::Arrived& arrived) {
   peer.note_recognition(frame.knows_receiver() ? envelope.timestamp_ns.get() : 0);
   peer.sender().path().set_credit(frame.credit_kib());
-  peer.sender().acknowledge(frame.next_expected_packet(), frame.arrived_packets(), now_ns, arrived);
+  Sender& sender = peer.sender();
+  const std::uint64_t earlier_ns = sender.short_probe_acked_ns();
+  sender.acknowledge(frame.next_expected_packet(), frame.arrived_packets(), now_ns, arrived);
+  // An acknowledged short probe has shown a loss, whose repair must not add to the overload.
+  if (sender.short_probe_acked_ns() != earlier_ns && sender.path().has_small_share())
+    peer.keep_share(Path::kPiece, now_ns);
 }
 
 Outgoing* PeerTransport::handle_refusal(Peer& peer, RefusalView refusal, std::uint64_t now_ns) {

@@ -96,11 +96,13 @@ class PeerTransport {
   // as in Acknowledgements::Bulk.
   void acknowledge(Peer& peer, const Received& in, FragmentView frame, bool is_awaited,
                    std::uint64_t now_ns) {
-    // Earlier releases allow no delay, but tolerate a short one. It costs little on a long line.
-    constexpr std::uint64_t kLongLineNs = 10 * kNsPerMs;
+    // Earlier releases allow no delay, but tolerate a short one, which costs little on a
+    // high-latency path.
+    constexpr std::uint64_t kHighLatencyNs = 10 * kNsPerMs;
     std::uint64_t delay_ns = peer.acks().allowed_delay_ns();
     if (delay_ns == 0) {
-      if (inputs_.router.round_trip_ns <= kLongLineNs) return peer.acks().add(frame, true, now_ns);
+      if (inputs_.router.round_trip_ns <= kHighLatencyNs)
+        return peer.acks().add(frame, true, now_ns);
       delay_ns = Path::kAckDelayNs;
     }
     peer.acks().add_bulk(frame,

@@ -147,7 +147,7 @@ inline std::optional<Range> Sender::pop_unsent(Outgoing& message, std::uint32_t 
 
 std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_ns,
                                           bool is_follower) {
-  if (to_sound_.message != nullptr) return sound(now_ns);
+  if (short_probe_for_.message != nullptr) return next_short_probe(now_ns);
   if (!is_follower && !window_admits()) return std::nullopt;
   most = std::min(most, size_.most(now_ns) - head_bytes_);
   if (!deferred_.empty() && !must_wait(*deferred_.front())) ready_.push(deferred_.pop());
@@ -188,7 +188,7 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
 bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t most,
                           std::uint64_t now_ns) const noexcept {
   const Fifo<Outgoing*>& queue = repairs_.empty() ? ready_ : repairs_;
-  if (queue.empty() || to_sound_.message != nullptr ||
+  if (queue.empty() || short_probe_for_.message != nullptr ||
       next_packet_ == 0) {  // the numbers in a datagram have no gap
     return false;
   }
@@ -250,9 +250,9 @@ Sender::Piece Sender::send(Outgoing& message, Range bytes, bool is_follower, std
   if (probes_ != 0 && !is_follower) --probes_;
   if (message.is_chunk()) ++uncounted_chunks_;
   if (message.has_bytes_to_send() && !message.is_stalled()) queue(message);
-  if (sounds_ && datagram_bytes({&message, bytes}) > PathSize::kLeast) {
-    sounds_ = false;
-    to_sound_ = {&message, bytes};
+  if (wants_short_probe_ && datagram_bytes({&message, bytes}) > PathSize::kLeast) {
+    wants_short_probe_ = false;
+    short_probe_for_ = {&message, bytes};
   }
   return piece;
 }
@@ -276,9 +276,9 @@ Sender::Piece Sender::enter(Sent sent) {
 
 // Repeats the last byte of a long probe in a short datagram. If only that one arrives, the path is
 // too narrow. Rules of routers see the first piece of a message, which this never is.
-Sender::Piece Sender::sound(std::uint64_t now_ns) {
-  const Sent probe = std::exchange(to_sound_, {});
-  ++probe.message->soundings;
+Sender::Piece Sender::next_short_probe(std::uint64_t now_ns) {
+  const Sent probe = std::exchange(short_probe_for_, {});
+  ++probe.message->short_probes;
   return enter({probe.message, {probe.bytes.to - 1, probe.bytes.to}, now_ns, true});
 }
 

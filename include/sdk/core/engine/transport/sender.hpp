@@ -35,6 +35,7 @@ class Sender {
   struct Delivery {
     std::uint32_t arrived_bytes = 0;
     std::uint32_t lost_bytes = 0;
+    std::uint32_t late_packets = 0;  // that had counted as lost
   };
   using Arrived = std::vector<std::unique_ptr<Outgoing>>;
 
@@ -60,7 +61,7 @@ class Sender {
   std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns, bool is_follower = false);
   // Returns whether the pacer delays the next datagram. If so, next_ns() includes the wait's end.
   bool waits_for_pacer(std::uint64_t now_ns) noexcept {
-    if (!path_.is_scaled() || probes_ != 0 || has_sounding() ||
+    if (!path_.is_scaled() || probes_ != 0 || has_short_probe() ||
         (ready_.empty() && waiting_.empty() && repairs_.empty()) ||
         pacer_.admits(path_.pacing_rate(), now_ns))
       return false;
@@ -68,7 +69,7 @@ class Sender {
     return true;
   }
   // Returns whether next() gives a short probe, which waits for nothing.
-  bool has_sounding() const noexcept { return to_sound_.message != nullptr; }
+  bool has_short_probe() const noexcept { return short_probe_for_.message != nullptr; }
   // See Path.
   bool must_state_ack_delay() const noexcept { return path_.must_state_ack_delay(next_packet_); }
   std::uint32_t state_ack_delay_us() noexcept { return path_.state_ack_delay_us(next_packet_); }
@@ -132,7 +133,7 @@ class Sender {
   // When a piece of any message was last acknowledged.
   std::uint64_t progress_ns() const noexcept { return progress_ns_; }
   // Returns when a short probe was last acknowledged, or 0 if none was.
-  std::uint64_t sounded_ns() const noexcept { return sounded_ns_; }
+  std::uint64_t short_probe_acked_ns() const noexcept { return short_probe_acked_ns_; }
   // Returns whether the open messages need more than a datagram.
   bool has_backlog() const noexcept { return open_bytes_ >= Path::kPiece; }
   Delivery pop_delivery() noexcept { return std::exchange(delivery_, {}); }
@@ -152,7 +153,7 @@ class Sender {
     Outgoing* message = nullptr;  // nullptr: acknowledged, lost or removed
     Range bytes;
     std::uint64_t time_ns = 0;
-    bool is_sounding = false;        // see sound()
+    bool is_short_probe = false;     // see next_short_probe()
     bool is_follower = false;        // Another packet precedes it in its datagram.
     std::uint16_t header_bytes = 0;  // what it occupies beside its fragment
     std::uint32_t shared_bytes = 0;  // see note_shared(); 0: it had a datagram of its own
@@ -227,13 +228,13 @@ class Sender {
   }
   // Settles the acknowledged packets up to this index of the log. Returns whether any is missing.
   bool settle_acknowledged(std::size_t newest, std::uint64_t map, std::uint64_t now_ns);
-  void take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
+  void settle_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
   void confirm(const Sent& probed, std::uint64_t now_ns);
   void find_losses(std::uint64_t now_ns);
   void probe(std::uint64_t now_ns);
   bool probe_briefly();
   void note_arrival(Outgoing& message, std::uint64_t now_ns);
-  Piece sound(std::uint64_t now_ns);
+  Piece next_short_probe(std::uint64_t now_ns);
   void forget_probed(const Outgoing& message);
   void note_loss(std::uint32_t packet, const Sent& sent);
   void clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns);
@@ -245,7 +246,7 @@ class Sender {
   void end_hold(Outgoing& message);
   void go_on_after(const Outgoing& part);
   bool is_complete(const Outgoing& m) const noexcept {
-    return m.begun && m.in_flight == m.soundings && m.lost.empty() && m.next == m.payload.size();
+    return m.begun && m.in_flight == m.short_probes && m.lost.empty() && m.next == m.payload.size();
   }
 
   std::vector<std::unique_ptr<Outgoing>> messages_;
@@ -266,10 +267,10 @@ class Sender {
   std::uint64_t reserved_bytes_ = 0;  // the size of the large messages that have begun to travel
   std::uint64_t open_bytes_ = 0;      // the size of all messages, each with a datagram's header
   std::uint64_t progress_ns_ = 0;
-  std::uint64_t sounded_ns_ = 0;
+  std::uint64_t short_probe_acked_ns_ = 0;
   Delivery delivery_;
-  Sent to_sound_;                   // the long probe that sound() follows
-  bool sounds_ = false;             // after the next long probe
+  Sent short_probe_for_;            // the long probe that next_short_probe() follows
+  bool wants_short_probe_ = false;  // after the next long probe
   std::uint32_t highest_ = 0;       // packet that was acknowledged
   std::uint64_t loss_ns_ = kNever;  // when a packet before that one counts as lost
   std::uint32_t in_flight_bytes_ = 0;

@@ -8,7 +8,7 @@
 namespace sluice::agentlib {
 
 void Sender::forget_probed(const Outgoing& message) {
-  if (to_sound_.message == &message) to_sound_ = {};
+  if (short_probe_for_.message == &message) short_probe_for_ = {};
   if (probed_.empty()) return;
   std::erase_if(probed_, [&](const Probed& one) { return one.sent.message == &message; });
 }
@@ -16,7 +16,7 @@ void Sender::forget_probed(const Outgoing& message) {
 void Sender::settle(Sent& sent) {
   Outgoing& message = *std::exchange(sent.message, nullptr);
   --message.in_flight;
-  if (sent.is_sounding) --message.soundings;
+  if (sent.is_short_probe) --message.short_probes;
   in_flight_bytes_ -= sent.sent_bytes();
 }
 
@@ -30,7 +30,7 @@ void Sender::settle_all(const Outgoing& message) {
 void Sender::lose(Sent& sent) {
   Outgoing& message = *sent.message;
   settle(sent);
-  if (sent.is_sounding) return;
+  if (sent.is_short_probe) return;
   message.lost.push_back(sent.bytes);
   if (!std::exchange(message.queued, true)) repairs_.push(&message);
 }
@@ -48,7 +48,7 @@ void Sender::note_loss(std::uint32_t packet, const Sent& sent) {
     may_undo_ = false;
   }
   if (path_.overflows().explain(packet, sent.sent_bytes(), sent.time_ns)) return;
-  if (!sent.is_follower) path_.loss_rate().note_lost();
+  if (!sent.is_follower) path_.loss_rate().record_loss();
   delivery_.lost_bytes += sent.sent_bytes();
   note_congestion(packet);
 }
@@ -64,8 +64,10 @@ void Sender::clear_suspects(std::uint32_t next, std::uint64_t map, std::uint64_t
       return true;
     }
     const bool has_arrived = age < 64 && (map >> age & 1) != 0;
-    if (has_arrived) path_.reordered(now_ns - suspect.sent_ns);
-    return has_arrived;
+    if (!has_arrived) return false;
+    path_.reordered(now_ns - suspect.sent_ns);
+    ++delivery_.late_packets;
+    return true;
   });
   if (suspects_.empty() && may_undo_) path_.restore();
 }
@@ -109,11 +111,11 @@ inline bool Sender::settle_acknowledged(std::size_t newest, std::uint64_t map,
       continue;
     }
     ++packets;
-    if (!sent.is_follower) path_.loss_rate().note_arrived();
+    if (!sent.is_follower) path_.loss_rate().record_arrival();
     size_.arrived(datagram_bytes(sent), sent.time_ns);
     settle(sent);
-    if (sent.is_sounding) {
-      sounded_ns_ = now_ns;
+    if (sent.is_short_probe) {
+      short_probe_acked_ns_ = now_ns;
       continue;
     }
     note_arrival(*message, now_ns);
@@ -131,12 +133,13 @@ void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t no
                          Arrived& arrived) {
   if (map == 0) return;
   if (!suspects_.empty()) clear_suspects(next, map, now_ns);
-  if (!probed_.empty() && packets_between(next, next_packet_) >= 0) take_probed(next, map, now_ns);
+  if (!probed_.empty() && packets_between(next, next_packet_) >= 0)
+    settle_probed(next, map, now_ns);
   const std::uint32_t newest_age = next_packet_ - next;  // 0: the last packet that was sent
   if (newest_age < log_.size()) {
     const std::size_t newest = log_.size() - 1 - newest_age;
     if (log_[newest].message != nullptr) measure(log_[newest], now_ns);
-    sounds_ = false;
+    wants_short_probe_ = false;
     if (settle_acknowledged(newest, map, now_ns)) {
       if (loss_ns_ == kNever || packets_between(highest_, next - 1) > 0) highest_ = next - 1;
       find_losses(now_ns);
@@ -152,7 +155,7 @@ void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t no
 }
 
 // Settles the packets that were probed for, as far as the acknowledgement tells of them.
-void Sender::take_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns) {
+void Sender::settle_probed(std::uint32_t next, std::uint64_t map, std::uint64_t now_ns) {
   constexpr std::uint64_t kPersistent = 3;  // timeouts: RFC 9002, 7.6.1
   std::uint64_t first_lost_ns = kNever;
   bool is_persistent = false;
@@ -211,7 +214,7 @@ void Sender::find_losses(std::uint64_t now_ns) {
     lose(sent);
   }
   forget_settled();
-  if (!size_.narrow(path_.is_crowded(), now_ns)) return;
+  if (!size_.narrow(path_.has_small_share(), now_ns)) return;
   path_.congestion().restart();
   recovery_ = next_packet_;
 }
@@ -241,21 +244,21 @@ bool Sender::advance(std::uint64_t now_ns) {
   return true;
 }
 
-// Long probes would add to an overload, and are wasted on a dead peer. This sends a sounding for
+// Long probes would add to an overload, and are wasted on a dead peer. This sends a short probe for
 // the oldest packet instead, whose acknowledgement shows what is lost. Returns false if that packet
 // is short anyway.
 bool Sender::probe_briefly() {
   for (std::size_t i = 0; i < log_.size(); ++i) {
-    if (log_[i].message == nullptr || !log_[i].is_sounding) continue;
+    if (log_[i].message == nullptr || !log_[i].is_short_probe) continue;
     settle(log_[i]);
-    size_.note_outage(timed_out_ns_);
+    size_.record_outage(timed_out_ns_);
   }
   forget_settled();
   if (log_.empty() ||
       datagram_bytes({log_.front().message, log_.front().bytes}) <= PathSize::kLeast)
     return false;
-  sounds_ = false;
-  to_sound_ = log_.front();
+  wants_short_probe_ = false;
+  short_probe_for_ = log_.front();
   return true;
 }
 
@@ -267,18 +270,18 @@ void Sender::probe(std::uint64_t now_ns) {
   timed_out_ns_ = now_ns;
   path_.timed_out();
   probes_ = 0;  // those left over were for messages that have ended
-  if ((path_.is_crowded() || path_.tries() > kMaxLongProbes) && probe_briefly()) return;
-  sounds_ = path_.tries() >= 2;
+  if ((path_.has_small_share() || path_.tries() > kMaxLongProbes) && probe_briefly()) return;
+  wants_short_probe_ = path_.tries() >= 2;
   std::uint32_t packet = next_packet_ - static_cast<std::uint32_t>(log_.size());
   for (std::size_t i = 0; i < log_.size(); ++i, ++packet) {
     Sent& sent = log_[i];
     if (sent.message == nullptr) continue;
-    const bool goes_along = probes_ != 0 && sent.is_follower && sent.message->is_chunk();
-    if (probes_ == 2 && !goes_along) break;
-    if (!sent.is_sounding) {
+    const bool is_coalesced = probes_ != 0 && sent.is_follower && sent.message->is_chunk();
+    if (probes_ == 2 && !is_coalesced) break;
+    if (!sent.is_short_probe) {
       if (probed_.size() == kMaxProbed) probed_.erase(probed_.begin());
       probed_.push_back({sent, packet});
-      if (!goes_along) ++probes_;
+      if (!is_coalesced) ++probes_;
     }
     lose(sent);
   }
@@ -288,7 +291,7 @@ void Sender::probe(std::uint64_t now_ns) {
 void Sender::repeat_all() {
   path_.forgive();
   explore_path();
-  sounds_ = false;
+  wants_short_probe_ = false;
   for (const auto& message : messages_)
     message->hold_ns = std::min<std::uint64_t>(message->hold_ns, 1);  // it goes on at once
   held_ns_ = 1;

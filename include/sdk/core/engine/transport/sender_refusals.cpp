@@ -36,7 +36,7 @@ Outgoing* Sender::deny(std::uint32_t packet, bool congested) {
     *tracked = 0;
     ++message->denied;
   }
-  if (sent != nullptr && sent->is_sounding) {
+  if (sent != nullptr && sent->is_short_probe) {
     // No acknowledgement will show what has become of the packets that it was sent for.
     for (std::size_t i = 0; i < log_.size(); ++i)
       if (log_[i].message == message) lose(log_[i]);

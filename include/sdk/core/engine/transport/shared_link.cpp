@@ -15,6 +15,7 @@ constexpr std::uint32_t kMinShareBytes = 1;
 constexpr std::uint32_t kCleanStepBytes = 64 * kDatagramBytes;
 constexpr std::uint32_t kMaxCleanSteps = 16;
 constexpr double kUsualGain = 1.0 / 32;
+constexpr std::uint64_t kEvidenceLifetimeNs = 30 * kNsPerSecond;
 
 }  // namespace
 
@@ -30,7 +31,7 @@ void SharedLink::Throughput::add(std::uint32_t arrived_bytes, std::uint64_t now_
 }
 
 // Until the link proves to be congested, the window only limits how the users' slow starts begin.
-std::uint32_t SharedLink::share_in_crowd(const User& user) const noexcept {
+std::uint32_t SharedLink::limited_share(const User& user) const noexcept {
   const double bytes = is_congested_
                            ? std::max<double>(fair_bytes(), kMinShareBytes) *
                                  (1U << (user.clean_bytes / kCleanStepBytes))
@@ -38,19 +39,79 @@ std::uint32_t SharedLink::share_in_crowd(const User& user) const noexcept {
   return bytes < kAmpleShareBytes ? static_cast<std::uint32_t>(bytes) : kUnlimited;
 }
 
-void SharedLink::note(User& user, std::uint32_t arrived_bytes, std::uint32_t lost_bytes,
-                      std::uint64_t now_ns) noexcept {
+// All idle users may resume at the same moment. This limits only their first round trip.
+std::uint32_t SharedLink::idle_share() const noexcept {
+  return static_cast<std::uint32_t>(
+      std::clamp<double>(window_bytes_ / expected_, kDatagramBytes, kAmpleShareBytes));
+}
+
+void SharedLink::expire(std::uint64_t now_ns) noexcept {
+  constexpr std::uint64_t kIntervalNs = kNsPerSecond;
   constexpr std::uint64_t kMaxRoundNs = 10 * kNsPerSecond;
-  constexpr std::uint64_t kRememberNs = 30 * kNsPerSecond;
+  // A new call can activate a user before the time is updated, so these never expire at once.
+  active_.begin_interval();
+  heard_.begin_interval();
+  if (now_ns >= interval_end_ns_ + kIntervalNs) heard_.begin_interval();
+  interval_end_ns_ = now_ns + kIntervalNs;
+  if (is_congested_ && now_ns > shrunk_ns_ + kEvidenceLifetimeNs) end_congestion();
+  if (heard_.size() == 0 || now_ns > round_.start_ns + kMaxRoundNs) begin_round(now_ns);
+  if (now_ns > history_.start_ns + kEvidenceLifetimeNs) review_tolerance(now_ns);
+}
+
+// A learned tolerance lasts as long as the loss that it was learned from. A very high one could
+// hide an overload that sustains itself, so it must be learned again.
+void SharedLink::review_tolerance(std::uint64_t now_ns) noexcept {
+  constexpr double kMaxLastingTolerance = 0.15;
+  const double loss =
+      static_cast<double>(history_.lost_bytes) / std::max(static_cast<double>(history_.bytes), 1.0);
+  tolerance_ = std::max(std::min({tolerance_, 2 * loss, kMaxLastingTolerance}), kUsualTolerance);
+  history_ = {.start_ns = now_ns};
+}
+
+void SharedLink::record(User& user, std::uint32_t arrived_bytes, std::uint32_t lost_bytes,
+                        std::uint64_t now_ns) noexcept {
+  constexpr std::uint64_t kOnsetNs = 2 * kNsPerSecond;
+  // The first reduction has not counted the idle users whose first datagrams the overload dropped.
+  if (is_congested_ && now_ns < congested_ns_ + kOnsetNs && is_idle(user))
+    window_bytes_ += fair_bytes();
+  activate(user);
+  heard_.add(user.heard);
   const bool counts =
-      is_congested_ ? share_in_crowd(user) != kUnlimited : user.clean_bytes < kCleanStepBytes;
+      is_congested_ ? limited_share(user) != kUnlimited : user.clean_bytes < kCleanStepBytes;
   if (is_congested_ && counts) throughput_.add(arrived_bytes, now_ns);
   user.clean_bytes = lost_bytes != 0 ? user.clean_bytes / 2
                                      : std::min(user.clean_bytes + arrived_bytes,
                                                 kMaxCleanSteps * kCleanStepBytes);
-  if (now_ns > round_.start_ns + kMaxRoundNs) begin_round(now_ns);
   // The user learns of a reduction only now, so these datagrams were sent with an earlier share.
   if (std::exchange(user.reductions, reduction_count_) != reduction_count_ || !counts) return;
+  if (round_.verdict_ns == 0) {
+    add_to_round(user, arrived_bytes, lost_bytes);
+    if (!is_round_over(now_ns)) return;
+    round_.verdict_ns = now_ns + (is_loss_shared() ? reordering_wait_ns(now_ns) : 0);
+  }
+  if (now_ns >= round_.verdict_ns || !is_loss_shared()) end_round(now_ns);
+}
+
+void SharedLink::record_late(User& user, std::uint32_t bytes, std::uint64_t now_ns) noexcept {
+  reordered_ns_ = now_ns;
+  if (user.round != round_.number || user.lost_bytes == 0) return;
+  bytes = std::min(bytes, user.lost_bytes);
+  user.lost_bytes -= bytes;
+  round_.lost_bytes -= bytes;
+  round_.arrived_bytes += bytes;
+  if (user.lost_bytes == 0) --round_.lossy_users;
+}
+
+// Returns how long missing datagrams may still arrive before they shrink the window.
+std::uint64_t SharedLink::reordering_wait_ns(std::uint64_t now_ns) const noexcept {
+  constexpr std::uint64_t kFirstWaitNs = 5 * kNsPerMs;
+  constexpr std::uint64_t kMaxWaitNs = 25 * kNsPerMs;
+  if (reordered_ns_ != 0 && now_ns < reordered_ns_ + kEvidenceLifetimeNs) return kMaxWaitNs;
+  return is_congested_ ? 0 : kFirstWaitNs;
+}
+
+void SharedLink::add_to_round(User& user, std::uint32_t arrived_bytes,
+                              std::uint32_t lost_bytes) noexcept {
   if (user.round != round_.number) {
     user.round = round_.number;
     user.lost_bytes = 0;
@@ -66,14 +127,9 @@ void SharedLink::note(User& user, std::uint32_t arrived_bytes, std::uint32_t los
     round_.lost_bytes += lost_bytes;
   }
   round_.arrived_bytes += arrived_bytes;
-  // The first users that are heard after a reduction are those with the most data from before it.
-  const bool is_representative =
-      !is_congested_ || 2 * round_.users >= users() || now_ns > round_.start_ns + kNsPerSecond;
-  if (!is_representative || !is_round_over()) return;
-  if (now_ns > shrunk_ns_ + kRememberNs) {
-    end_congestion();
-    tolerance_ = kUsualTolerance;
-  }
+}
+
+void SharedLink::end_round(std::uint64_t now_ns) noexcept {
   is_loss_shared() ? shrink(now_ns) : grow();
   begin_round(now_ns);
 }
@@ -83,9 +139,12 @@ bool SharedLink::is_loss_shared() const noexcept {
          round_.loss() > tolerance_;
 }
 
-bool SharedLink::is_round_over() const noexcept {
+bool SharedLink::is_round_over(std::uint64_t now_ns) const noexcept {
   constexpr std::uint32_t kMinDatagrams = 64;
   constexpr std::uint32_t kConclusiveUsers = 32;
+  // The first users that are heard after a reduction are those with the most data from before it.
+  if (is_congested_ && 2 * round_.users < users() && now_ns <= round_.start_ns + kNsPerSecond)
+    return false;
   const std::uint64_t bytes = round_.arrived_bytes + round_.lost_bytes;
   if (bytes < std::uint64_t{kMinDatagrams} * kDatagramBytes) return false;
   if (round_.lossy_users >= kConclusiveUsers && round_.loss() > 4 * tolerance_) return true;
@@ -94,6 +153,8 @@ bool SharedLink::is_round_over() const noexcept {
 }
 
 void SharedLink::begin_round(std::uint64_t now_ns) noexcept {
+  history_.bytes += round_.arrived_bytes + round_.lost_bytes;
+  history_.lost_bytes += round_.lost_bytes;
   recent_users_ = is_congested_ ? round_.users : 0;
   round_ = {.number = round_.number + 1, .start_ns = now_ns};
 }
@@ -105,7 +166,7 @@ void SharedLink::grow() noexcept {
     const bool is_underused = round_.lost_bytes == 0 && 2 * throughput_.latest < throughput_.peak;
     window_bytes_ *= is_underused ? 1.6 : 1 + gain_;
     if (fair_bytes() >= kAmpleShareBytes) end_congestion();
-  } else if (active_ >= kMinUsers && fair_bytes() < 2 * kAmpleShareBytes) {
+  } else if (active_.size() >= kMinUsers && fair_bytes() < 2 * kAmpleShareBytes) {
     window_bytes_ += std::min(static_cast<double>(round_.arrived_bytes), window_bytes_);
   }
 }
@@ -121,6 +182,7 @@ void SharedLink::shrink(std::uint64_t now_ns) noexcept {
     window_bytes_ = std::clamp<double>(fair_bytes(), kDatagramBytes, 2 * kDatagramBytes) *
                     std::max(users(), round_.users);
     is_congested_ = true;
+    congested_ns_ = now_ns;
     throughput_ = {.start_ns = now_ns};
   }
   peak_window_bytes_ = std::max(peak_window_bytes_, window_bytes_);
@@ -128,6 +190,7 @@ void SharedLink::shrink(std::uint64_t now_ns) noexcept {
   if (3 * window_bytes_ < peak_window_bytes_ && 2 * throughput_.latest < throughput_.peak &&
       loss < kMaxRandomLoss) {
     tolerance_ = 1.5 * loss;
+    history_ = {.start_ns = now_ns};
     window_bytes_ = peak_window_bytes_;
     return end_congestion();
   }
