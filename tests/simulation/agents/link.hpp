@@ -1,5 +1,5 @@
-// A model of a network link with a rate, a drop-tail queue, a delay and random loss, in virtual
-// time. One thread.
+// A model of a network link with a rate, a drop-tail queue, a delay, random loss and reordering,
+// in virtual time. One thread.
 #pragma once
 
 #include <algorithm>
@@ -27,7 +27,9 @@ struct Link {
     }
     free_ns = agenda.now_ns() + wait_ns +
               static_cast<std::uint64_t>(static_cast<double>(bytes + kHeaderBytes) * ns_per_byte);
-    agenda.after(free_ns - agenda.now_ns() + delay_ns, std::move(arrive));
+    const bool is_late = late_percent != 0 && agenda.below(100) < late_percent;
+    agenda.after(free_ns - agenda.now_ns() + delay_ns + (is_late ? lateness_ns : 0),
+                 std::move(arrive));
   }
   double drop_percent() const {
     return 100 * static_cast<double>(drops) / static_cast<double>(packets);
@@ -37,6 +39,8 @@ struct Link {
   double queue_kb = 10'000;
   std::uint64_t delay_ns = 20'000;
   double loss_percent = 0;
+  std::uint64_t late_percent = 0;  // of the packets, which take longer by lateness_ns
+  std::uint64_t lateness_ns = 0;
   std::uint64_t free_ns = 0;  // when the queue will be empty
   std::uint64_t packets = 0;
   std::uint64_t drops = 0;

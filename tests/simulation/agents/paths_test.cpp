@@ -3,8 +3,10 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <ranges>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "tests/simulation/agents/seeds.hpp"
 #include "tests/simulation/agents/traffic.hpp"
@@ -100,6 +102,104 @@ TEST(SharedLinks, RandomLossIsNoOverload) {
   star.scatter(200'000);
   EXPECT_LT(star.finish(), 10);
   EXPECT_EQ(star.hub.failures.size(), 0U);
+}
+
+// Returns the time for 300 kB with each of 20 peers on an idle, fast link.
+double seconds_on_idle_link(bool gathers, const std::function<void(Star&)>& disturb) {
+  Star star(1, 20, {10, 10'000, 10'000}, 8 << 20);
+  star.introduce();
+  gathers ? star.gather(300'000) : star.scatter(300'000);
+  disturb(star);
+  const double seconds = star.finish();
+  EXPECT_EQ(star.hub.failures.size(), 0U);
+  return seconds;
+}
+
+TEST(SharedLinks, ReorderingIsNoOverload) {
+  for (const bool gathers : {false, true}) {
+    for (const std::uint64_t percent : {3, 10}) {
+      const double seconds = seconds_on_idle_link(gathers, [&](Star& star) {
+        Link& link = gathers ? star.hub.line.down : star.hub.line.up;
+        link.late_percent = percent;
+        link.lateness_ns = 2 * kNsPerMs;
+      });
+      EXPECT_LT(seconds, 0.15) << gathers << " with " << percent << " %";
+    }
+  }
+}
+
+TEST(SharedLinks, AnOverflowOfTheSocketIsNoOverload) {
+  const double seconds = seconds_on_idle_link(true, [](Star& star) {
+    star.testbed.agenda.run(15 * kNsPerMs);
+    star.hub.pause(20 * kNsPerMs, 30);
+    star.testbed.agenda.run(20 * kNsPerMs);
+    EXPECT_GT(star.hub.engine().tally()[Counter::kDroppedSocket], 10U);
+  });
+  EXPECT_LT(seconds, 0.15);
+}
+
+TEST(SharedLinks, AnOverloadExpires) {
+  for (const std::uint64_t idle_s : {3, 60}) {
+    Star star(1, 100, {20, 100, 10, 250, 60});
+    star.introduce();
+    star.scatter(30'000);
+    star.finish();
+    star.testbed.agenda.run(idle_s * kNsPerSecond);
+    star.hub.send_message(*star.peers[0], 500'000);
+    EXPECT_LT(star.finish(), 0.6) << idle_s;
+  }
+}
+
+// Returns the time for 10 replies that overload the link, while other calls wait for handlers.
+double seconds_beside_waiting_calls(std::size_t waiting) {
+  Star star(1, 10 + waiting, {20, 20, 20, 30, 250}, 8 << 20);
+  star.introduce();
+  for (Station* peer : star.peers | std::views::drop(10)) {
+    peer->on_request = [](std::uint64_t) {};
+    star.hub.request(*peer);
+    star.testbed.agenda.run(kNsPerMs);
+  }
+  star.testbed.agenda.run(3 * kNsPerSecond);
+  star.peers.resize(10);
+  star.gather(500'000);
+  const double seconds = star.testbed.run_until([&] { return star.hub.open_calls <= waiting; });
+  EXPECT_EQ(star.hub.failures.size(), 0U);
+  return seconds;
+}
+
+TEST(SharedLinks, CallsThatWaitForHandlersTakeNoShare) {
+  EXPECT_LT(seconds_beside_waiting_calls(1000), 1.25 * seconds_beside_waiting_calls(0));
+}
+
+TEST(SharedLinks, RepliesOfSlowHandlersThatEndTogetherShareTheDownlink) {
+  Star star(1, 150, {40, 10, 10, 60, 60}, 8 << 20);
+  star.introduce();
+  for (Station* peer : star.peers) {
+    peer->on_request = [&star, peer](std::uint64_t request) {
+      star.testbed.agenda.after(5 * kNsPerSecond, [peer, request] { peer->reply(request); });
+    };
+  }
+  star.gather(100'000);
+  EXPECT_LT(star.finish(), 5 + (1.6 * 12));
+  EXPECT_EQ(star.hub.failures.size(), 0U);
+  EXPECT_LT(star.hub.line.down.drop_percent(), 10);
+}
+
+TEST(SharedLinks, LastingRandomLossIsLearnedOnce) {
+  Star star(1, 50, {100, 1000, 1000, 2000, 2000, 4}, 8 << 20);
+  star.introduce();
+  for (Station* peer : star.peers) {
+    peer->on_request = [peer](std::uint64_t request) { peer->write(request, 16'000, SIZE_MAX); };
+    star.hub.open_stream(*peer);
+  }
+  std::vector<std::uint64_t> bytes;
+  for (int i = 0; i < 20; ++i) {
+    const std::uint64_t before = star.hub.received_bytes;
+    star.testbed.agenda.run(2 * kNsPerSecond);
+    bytes.push_back(star.hub.received_bytes - before);
+  }
+  const auto [least, most] = std::ranges::minmax(bytes | std::views::drop(5));
+  EXPECT_GT(least, most * 3 / 4) << testing::PrintToString(bytes);
 }
 
 // Returns the time for 2 MB with one healthy peer, beside transfers with 20 other peers.

@@ -84,6 +84,12 @@ Station::Stream& Station::open_stream(const Station& to) {
   return stream;
 }
 
+void Station::reply(std::uint64_t request) {
+  Payload payload = payload_of(reply_bytes, now_ns());
+  (void)engine().reply(request, payload, 0);
+  step();
+}
+
 void Station::write(std::uint64_t request, std::size_t bytes, std::size_t count) {
   unwritten_[request].push_back({now_ns(), bytes, count});
   write_chunks(request);
@@ -126,8 +132,18 @@ void Station::handle(const Event& event) {
   }
 }
 
+void Station::pause(std::uint64_t for_ns, std::size_t socket_datagrams) {
+  socket_capacity_ = socket_datagrams;
+  testbed_.agenda.after(for_ns, [this] {
+    socket_capacity_.reset();
+    for (const std::string& bytes : std::exchange(socket_, {}))
+      driver_.take(0, std::as_bytes(std::span(bytes)), now_ns());
+    step();
+  });
+}
+
 void Station::step() {
-  if (is_dead) return;
+  if (is_dead || socket_capacity_) return;
   driver_.advance(now_ns());
   while (const auto event = engine().take_event())
     handle(*event);
@@ -165,6 +181,10 @@ void Station::receive(std::string datagram) {
   const std::size_t size = datagram.size();
   line.down.carry(testbed_.agenda, size, [this, bytes = std::move(datagram)] {
     if (is_dead) return;
+    if (socket_capacity_) {
+      if (socket_.size() < *socket_capacity_) return socket_.push_back(bytes);
+      return engine().tally().count(Counter::kDroppedSocket);
+    }
     driver_.take(0, std::as_bytes(std::span(bytes)), now_ns());
     step();
   });

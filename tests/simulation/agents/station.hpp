@@ -50,9 +50,13 @@ class Station final : public Network {
   void send_message(const Station& to, std::size_t bytes, std::uint64_t timeout_s = 60);
   void request(const Station& to, std::uint64_t timeout_s = 60);
   Stream& open_stream(const Station& to);
+  // Answers a request that on_request has left open.
+  void reply(std::uint64_t request);
   // Writes a chunk of a reply as soon as there is room. It starts with the present time.
   void write(std::uint64_t request, std::size_t bytes, std::size_t count = 1);
   void step();
+  // Stops the program for this long. Its socket keeps so many datagrams, and drops the others.
+  void pause(std::uint64_t for_ns, std::size_t socket_datagrams);
 
   Status send(std::size_t router, std::span<const Datagram> datagrams) override;
   bool choose_source(std::size_t) override { return false; }
@@ -90,6 +94,8 @@ class Station final : public Network {
   const std::string name_ = "sim/paths/station/" + std::to_string(address_);
   const Id id_;
   Driver driver_;
+  std::optional<std::size_t> socket_capacity_;  // in datagrams, while the program pauses
+  std::vector<std::string> socket_;
   std::deque<Stream> streams_;
   std::map<std::uint64_t, std::deque<Unwritten>> unwritten_;  // by request
   std::uint64_t timer_ns_ = kNever;
