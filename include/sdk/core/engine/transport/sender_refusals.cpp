@@ -76,8 +76,9 @@ void Sender::hold_part(Outgoing& part, std::uint64_t now_ns) {
 bool Sender::follows_held_part(const Outgoing& part) const noexcept {
   if (!part.is_chunk()) return false;
   auto before = held_parts_.lower_bound({part.sequence(), part.part});
-  return before != held_parts_.begin() && (--before)->first.first == part.sequence() &&
-         before->second->hold_ns != 0;
+  if (before == held_parts_.begin()) return false;
+  --before;
+  return before->first.first == part.sequence() && before->second->hold_ns != 0;
 }
 
 void Sender::end_hold(Outgoing& message) {
