@@ -89,7 +89,8 @@ void ControlPlane::Impl::tick() {
   awaits_revocations = awaits_revocations && (exchange.awaits_revocations() || !revoked->is_done());
   if (awaits_revocations) leases_kept_until_ns = now_ns + leases.restart_grace_s * kNsPerSecond;
   if (linked_groups->are_held() && exchange.is_settled(now_ns)) linked_groups->release();
-  renewals->tick(now(), config_now.router.message_port);
+  renewals->tick(now(), config_now.router.message_port, inband->is_out_of_service(),
+                 inband->counters().requests);
   // The dataplane may come late, and with millions of agents it takes long to get their routes.
   if (!renewals->was_ready())
     registry.leases.keep_restored_until(now_ns + leases.restart_grace_s * kNsPerSecond);

@@ -1,5 +1,6 @@
-// The parts of the control plane; each part uses only earlier ones. wiring.cpp creates and connects
-// them, and controlplane.cpp runs and stops them. Control thread only, unless stated otherwise.
+// The parts of the control plane. A part holds references only to earlier ones, and reaches later
+// ones through callbacks and observers. wiring.cpp creates and connects the parts, and
+// controlplane.cpp runs and stops them. Control thread only, unless stated otherwise.
 #pragma once
 
 #include <asio/io_context.hpp>
@@ -20,6 +21,7 @@
 #include "controlplane/app/expiry_log.hpp"
 #include "controlplane/app/notify.hpp"
 #include "controlplane/app/pause_watch.hpp"
+#include "controlplane/app/router_answers.hpp"
 #include "controlplane/cluster/replication/agent_exchange.hpp"
 #include "controlplane/cluster/replication/cluster_parts.hpp"
 #include "controlplane/delivery/calls/call_stats.hpp"
@@ -90,7 +92,6 @@ struct ControlPlane::Impl final : public Runtime {
   std::unique_ptr<CapabilityGroups> groups;
   std::unique_ptr<Refusals> refusals;
   std::unique_ptr<ArpWatch> arp_watch;
-  std::unique_ptr<InBand> inband;
   std::unique_ptr<LinkedSelectors> selectors;
   std::unique_ptr<Link> link;
   PortPlaces places{config_now.ports};
@@ -103,6 +104,8 @@ struct ControlPlane::Impl final : public Runtime {
   std::unique_ptr<PortAgreement> ports;
   std::unique_ptr<TraceHub> traces;
   std::unique_ptr<DeadLetterDesk> dead_letters;
+  std::unique_ptr<InBand> inband;
+  std::unique_ptr<RouterAnswers> router_answers;
   std::unique_ptr<LinkStarter> link_starter;
   std::unique_ptr<Configurator> configurator;
   std::unique_ptr<AgentReminder> reminder;  // These two exist only in a cluster.
@@ -142,6 +145,7 @@ struct ControlPlane::Impl final : public Runtime {
   Result<Kernel*> make_kernel();
   void listen_to_kernel();
   Status make_link_observers();
+  void make_inband();
   void connect_parts();
   void enforce_revocations();
   Result<std::unique_ptr<membership::Membership>> make_member(const config::Config& config);

@@ -18,7 +18,8 @@ Status ControlPlane::Impl::wire() {
   auto kernel = make_kernel();
   if (!kernel) return fail(std::move(kernel.error()), "host");
 
-  host = std::make_unique<Host>(**kernel, places.host_ports(config_now.ports));
+  host = std::make_unique<Host>(**kernel, places.host_ports(config_now.ports),
+                                [this] { return ports->are_changing(); });
   apply_routing(config_now, *host);
   next_hops = std::make_unique<NextHopTable>(programmer, *host, registry.contacts,
                                              places.vlans(config_now.ports));
@@ -38,16 +39,13 @@ Status ControlPlane::Impl::wire() {
       });
   arp_watch = std::make_unique<ArpWatch>(
       io, [this](const AddressClaim& claim) { host->address_claimed(claim); });
-  inband = std::make_unique<InBand>(
-      registry, tenants, sip_key,
-      InBandOptions{.router_id = config::router_id(config_now),
-                    .router_name = config_now.router.name,
-                    .require_token = config_now.registration.require_token,
-                    .requests_per_second = std::max(config_now.limits.punts_per_second / 2, 1u)});
   selectors = std::make_unique<LinkedSelectors>(io, registry, tenants, sip_key,
-                                                persistence->index(), *forwarding, *inband);
+                                                persistence->index(), *forwarding);
   link = std::make_unique<Link>(io, config::link_socket(config_now), programmer);
   if (auto ok = make_link_observers(); !ok) return ok;
+  make_inband();
+  router_answers = std::make_unique<RouterAnswers>(RouterAnswers::Parts{
+      config_now, places, *link, *forwarding, *selectors, *traces, *call_stats});
   make_link_starter();
   auto member = make_member(config_now);
   if (!member) return std::unexpected(member.error());
@@ -122,7 +120,7 @@ Status ControlPlane::Impl::make_link_observers() {
   linked_groups = std::make_unique<LinkedGroups>(*groups, *link);
   events = std::make_unique<Events>(*link, *next_hops, places.names());
   renewals = std::make_unique<LinkedRenewals>(LinkedRenewals::Parts{
-      registry, *inband, selectors->messages(), programmer, *link, config::router_id(config_now),
+      registry, selectors->messages(), programmer, *link, config::router_id(config_now),
       capability_secrets(persistence->hash_key())});
   call_stats = std::make_unique<calls::CallStats>(
       calls::CallStats::Parts{registry, tenants, renewals->reports(), groups.get(),
@@ -141,6 +139,45 @@ Status ControlPlane::Impl::make_link_observers() {
   return {};
 }
 
+void ControlPlane::Impl::make_inband() {
+  ReplyPath replies{
+      .when_durable =
+          [this](auto callback) { persistence->journal().when_durable(std::move(callback)); },
+      .when_groups_built = std::bind_front(&CapabilityGroups::when_flushed, groups.get()),
+      .when_applied = [this](auto callback) { link->when_applied(std::move(callback)); },
+      .is_decided =
+          [this](const auto& address) {
+            return is_decided(*next_hops, address) && !forwarding->is_behind(address);
+          },
+      .inject = [this](const auto& to, auto reply) { return link->inject(to, reply); }};
+  const auto on_registered = [this](const link::SlotHeader& request, bool is_new) {
+    host->agent_registered(request.remote, {request.port, request.mac}, is_new);
+  };
+  inband = std::make_unique<InBand>(
+      InBand::Parts{
+          .registry = registry,
+          .tenants = tenants,
+          .addresses = *groups,
+          .selectors = selectors->messages(),
+          .renewals = renewals->renewals(),
+          .reports = renewals->reports(),
+          .is_available = [this](std::uint32_t slot) { return forwarding->is_available(slot); },
+          .on_registered = on_registered,
+          .replies = std::move(replies)},
+      sip_key,
+      InBandOptions{.router_id = config::router_id(config_now),
+                    .router_name = config_now.router.name,
+                    .require_token = config_now.registration.require_token,
+                    .requests_per_second = std::max(config_now.limits.punts_per_second / 2, 1u)});
+  inband->credentials().on_full([this](const Credential& pass) {
+    const auto gone = groups->failed().find_gone(
+        [&](const Id& agent) { return inband->credentials().holds(agent, pass); });
+    if (gone) spdlog::info("event=agent_gave_way id={}", to_string(*gone));
+    return gone && registry.remove(*gone, now());
+  });
+  link->on_punt(std::bind_front(&InBand::receive, inband.get()));
+}
+
 void ControlPlane::Impl::connect_parts() {
   forwarding->count_hosts(registry.directory.admission().shares().hosts);
   registry.directory.observe(*forwarding);
@@ -152,10 +189,8 @@ void ControlPlane::Impl::connect_parts() {
        .has_host = [this](const auto& address) { return next_hops->find(address) != nullptr; }});
   persistence->tenants().on_left([this] { images->manager().want_build(); });
   host->set_listener(*next_hops);
-  host->on_log([this](const std::string& line, bool warn) {
-    // When a port is removed, its interface disappears, too.
-    const bool leaves = ports->are_changing() && line.starts_with("event=host_interface_gone");
-    spdlog::log(warn && !leaves ? spdlog::level::warn : spdlog::level::info, "{}", harmless(line));
+  host->on_log([](const std::string& line, bool warn) {
+    spdlog::log(warn ? spdlog::level::warn : spdlog::level::info, "{}", harmless(line));
   });
   forwarding->on_change([this](std::uint32_t slot) {
     groups->agent_changed(slot);
@@ -174,32 +209,10 @@ void ControlPlane::Impl::connect_parts() {
     return now_ns >= leases_kept_until_ns &&
            renewals->renewals().is_overdue(registry.agents().at(slot), now_ns);
   });
-  inband->credentials().on_full([this](const Credential& pass) {
-    const auto gone = groups->failed().find_gone(
-        [&](const Id& agent) { return inband->credentials().holds(agent, pass); });
-    if (gone) spdlog::info("event=agent_gave_way id={}", to_string(*gone));
-    return gone && registry.remove(*gone, now());
-  });
   forwarding->on_behind([this] { asio::post(io, [this] { forwarding->catch_up(); }); });
   groups->on_dirty([this] { asio::post(io, [this] { groups->flush(); }); });
   programmer.on_problem(std::bind_front(&Impl::tell_problem, this));
   registry.sweep.on_start([this] { sweep_soon(); });
-  inband->set_addresses(groups.get());
-  inband->set_availability([this](std::uint32_t slot) { return forwarding->is_available(slot); });
-  inband->on_registered([this](const link::SlotHeader& request, bool is_new) {
-    host->agent_registered(request.remote, {request.port, request.mac}, is_new);
-  });
-  inband->set_reply_path(
-      {.when_durable =
-           [this](auto callback) { persistence->journal().when_durable(std::move(callback)); },
-       .when_groups_built = std::bind_front(&CapabilityGroups::when_flushed, groups.get()),
-       .when_applied = [this](auto callback) { link->when_applied(std::move(callback)); },
-       .is_decided =
-           [this](const auto& address) {
-             return is_decided(*next_hops, address) && !forwarding->is_behind(address);
-           },
-       .inject = [this](const auto& to, auto reply) { return link->inject(to, reply); }});
-  link->on_punt(std::bind_front(&InBand::receive, inband.get()));
   events->set_names([this](const IpAddress& address) {
     if (const PeerInfo* peer = peers->find_at(address)) return peer->name;
     auto* replication = exchange.replication();
@@ -246,7 +259,7 @@ Result<std::unique_ptr<membership::Membership>> ControlPlane::Impl::make_member(
 void ControlPlane::Impl::enter_cluster(std::uint64_t keep_claims_until_ns,
                                        std::size_t routers_before) {
   programmer.adjacencies().set_dead_after(config_now.cluster.dead_after_ms);
-  exchange.start({io, registry, *next_hops, programmer, *host,
+  exchange.start({io, registry, *next_hops, programmer, *host, *router_answers,
                   [this](auto callback) { link->when_applied(std::move(callback)); }},
                  config_now, *cluster, keep_claims_until_ns, routers_before);
   if (auto* replication = exchange.replication()) {
@@ -267,29 +280,12 @@ void ControlPlane::Impl::connect_exchange(replication::Replication& replication)
   replication.set_reminders({.all = [this] { reminder->remind_all(); },
                              .one = [this](const Id& id) { reminder->remind(id); }});
   load_sampler = std::make_unique<LoadSampler>(groups->any_size(), groups->book(), *link);
-  inband->set_other_routers(&replication);
-  inband->set_finder(&replication.finder());
-  replication.finder().set_availability(
-      [this](std::uint32_t slot) { return forwarding->is_available(slot); });
+  inband->join_cluster(replication, replication.finder());
   selectors->selectors().on_pinned([this](const Id& id) { reminder->remind(id); });
   selectors->messages().set_finder(&replication.finder(), config_now.router.name);
   CacheLeases& cache_leases = selectors->selectors().leases();
   cache_leases.set_finder(&replication.finder());
   cache_leases.expect_earlier_leases(monotonic_ns());
-  replication.finder().on_recall(std::bind_front(&CacheLeases::recall_here, &cache_leases));
-  replication.finder().set_select([this](const SoughtSelectors& sought) {
-    return selectors->messages().select_for_router(sought);
-  });
-  replication.finder().set_traces([this](const Id& source, std::uint32_t sequence) {
-    replication::OwnTraces own{.records = {},
-                               .possible = (link->info().features & link::kFlagTraces) != 0};
-    for (const auto& trace :
-         kept_traces(traces->log(), config_now, places.names(), source, sequence))
-      own.records.push_back(trace.SerializeAsString());
-    return own;
-  });
-  replication.finder().set_calls(
-      [this](const std::string& question) { return call_stats->answer(question, monotonic_ns()); });
   auto& routes = replication.routes();
   routes.set_own(*forwarding);
   routes.on_released([this](const Id& id) { groups->refresh(id); });

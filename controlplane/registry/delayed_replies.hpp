@@ -48,9 +48,9 @@ class DelayedReplies {
   // Returns the reply to send when the change is durable or could not be stored.
   using Decide = std::function<Reply(Reply granted, const PendingRequest&, const Status& durable)>;
 
-  explicit DelayedReplies(Decide decide) : decide_(std::move(decide)) {}
+  DelayedReplies(ReplyPath path, Decide decide)
+      : path_(std::move(path)), decide_(std::move(decide)) {}
 
-  void set_path(ReplyPath path) { path_ = std::move(path); }
   // Sends a reply that confirms no change.
   void send(const link::SlotHeader& request, Reply reply);
   // Sends what `decide` makes of the reply when all earlier changes are durable or have failed.
@@ -71,8 +71,8 @@ class DelayedReplies {
   void send_when_applied(std::uint32_t number);
   void inject(Waiting& waiting);
 
-  Decide decide_;
   ReplyPath path_;
+  Decide decide_;
   SlotArray<Waiting> waiting_;
   RateLimit lost_lines_{5, 1'000'000'000};
 };

@@ -7,13 +7,10 @@
 
 #include "agent.pb.h"
 #include "config/process/log.hpp"
-#include "controlplane/registry/call_reports.hpp"
 #include "controlplane/registry/inband_request.hpp"
-#include "controlplane/registry/renewals.hpp"
-#include "sluice/agent/pass.hpp"
+#include "controlplane/registry/registration_steps.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/stand_in.hpp"
-#include "sluice/base/subscription.hpp"
 #include "sluice/base/traits.hpp"
 
 namespace sluice::controlplane {
@@ -22,7 +19,6 @@ namespace {
 
 constexpr std::size_t kSenders = 4096;
 constexpr std::uint8_t kHopLimit = 64;
-constexpr std::uint64_t kDistantNs = 10 * kNsPerMs;  // The SDK allows for shorter round trips.
 
 Time now() {
   return {monotonic_ns(), realtime_ns()};
@@ -59,47 +55,37 @@ std::string_view as_text(const IpAddress& address) {
   return {reinterpret_cast<const char*>(address.bytes.data()), address.bytes.size()};
 }
 
-// Selectors must not outlast the pass that has allowed them. Returns false if the registration has
-// to wait; the agent repeats it.
-bool follow_pass(SelectorRequests& selectors, const CredentialCheck& check, const Id& id,
-                 const Proof& proof) {
-  const agent::PassClaims* claims = proof.claims;
-  if (claims == nullptr || !claims->want || check.holds(id, proof.credential)) return true;
-  return selectors.keep_only(id, [claims](std::string_view text) {
-    return agent::may_want(*claims, split_subscription(text).selector);
-  });
-}
-
-// Returns whether the pass forbids a selector of the change. The reply then says so, and the
-// registration holds all the same.
-bool refuses_selectors(CredentialCheck& check, const Proof& proof,
-                       const agent::SelectorChange& change, agent::RegisterReply& reply) {
-  for (const std::string& selector : change.add()) {
-    if (!check_subscription(selector)) continue;  // refused later, with the reason
-    const auto denied = check.check_selector(proof, split_subscription(selector).selector);
-    if (!denied) continue;
-    reply.mutable_selectors()->set_status(static_cast<agent::ReplyStatus>(denied->status()));
-    reply.mutable_selectors()->set_message(denied->why);
-    return true;
-  }
-  return false;
-}
-
 }  // namespace
 
-InBand::InBand(Registry& registry, const Tenants& tenants, const SipKey& key, InBandOptions options)
-    : registry_(registry),
-      tenants_(tenants),
+InBand::InBand(Parts parts, const SipKey& key, InBandOptions options)
+    : registry_(parts.registry),
+      tenants_(parts.tenants),
       key_(key),
       options_(std::move(options)),
-      credentials_(registry, tenants, options_.require_token),
-      replies_([this](DelayedReplies::Reply reply, const Pending& pending, const Status& durable) {
-        Outcome settled = settle({.reply = std::move(reply), .pending = pending}, durable,
-                                 durable ? Time{} : now());
-        log(settled);
-        return std::move(settled.reply);
-      }),
-      limits_(limits_of(options_.requests_per_second)) {}
+      credentials_(registry_, tenants_, options_.require_token),
+      addresses_(parts.addresses),
+      selectors_(parts.selectors),
+      renewals_(parts.renewals),
+      is_available_(std::move(parts.is_available)),
+      on_registered_(std::move(parts.on_registered)),
+      replies_(std::move(parts.replies),
+               [this](DelayedReplies::Reply reply, const Pending& pending, const Status& durable) {
+                 Outcome settled = settle({.reply = std::move(reply), .pending = pending}, durable,
+                                          durable ? Time{} : now());
+                 log(settled);
+                 return std::move(settled.reply);
+               }),
+      limits_(limits_of(options_.requests_per_second)) {
+  steps_.push_back(std::make_unique<SelectorStep>(selectors_, credentials_));
+  steps_.push_back(std::make_unique<HeartbeatStep>(renewals_));
+  steps_.push_back(std::make_unique<CallReportStep>(parts.reports, renewals_.policy()));
+}
+
+void InBand::join_cluster(OtherRouters& others, AgentFinder& finder) {
+  others_ = &others;
+  finder_ = &finder;
+  steps_.push_back(std::make_unique<ClusterStep>(others, selectors_));
+}
 
 void InBand::set_request_limit(std::uint32_t per_second) {
   if (per_second == options_.requests_per_second) return;
@@ -213,10 +199,8 @@ InBand::Outcome InBand::refuse(const Request& request, int status, const std::st
 }
 
 InBand::Outcome InBand::do_register(const Request& request) {
-  // These are kept, because new messages would allocate twice for each of their texts.
-  thread_local std::string reply_bytes;
+  // This is kept, because a new message would allocate twice for each of its texts.
   thread_local agent::Register body;
-  thread_local agent::RegisterReply reply;
   if (!request.read_body(body) ||
       (body.has_long_list() && body.long_list().digest().size() != sizeof(Id))) {
     return refuse(request, agent::BAD_REQUEST, "the request body is not a valid registration");
@@ -247,76 +231,49 @@ InBand::Outcome InBand::do_register(const Request& request) {
     if (outcome->asks) outcome->asks->is_arriving = body.arriving();
     return *std::move(outcome);
   }
-  if (selectors_ != nullptr &&
-      !follow_pass(*selectors_, credentials_, request.envelope.source, request.proof)) {
-    return {};
-  }
   keep_draining(request, body.name(), capabilities);
-  const std::uint32_t ticket_s =
-      renewals_ != nullptr ? renewals_->ticket_s(request.envelope, request.marks) : 0;
-  const std::uint16_t tenant = request.envelope.tenant.get();
-  const auto granted = registry_.leases.register_agent(
-      {.id = request.envelope.source,
-       .name = body.name(),
-       .tenant = tenant,
-       .endpoint = request.from,
-       .capabilities = capabilities,
-       .lease_s = body.lease_s(),
-       .timestamp_ns = request.envelope.timestamp_ns.get(),
-       .contact = registry_.contacts.number_of(request.to),
-       .standby = standby,
-       .incarnation = body.incarnation(),
-       .credential = request.proof.credential,
-       .short_s = ticket_s,
-       .is_of_previous_key = request.proof.is_of_previous_key,
-       .seals = body.seals() && request.proof.claims != nullptr,
-       .seal_terms = renewals_ != nullptr ? renewals_->seal_terms(tenant) : std::uint8_t{0},
-       .is_from_other_router = request.answer.has_value()},
-      request.now);
-  if (!granted) return refuse(request, granted.error());
-  lists_.close(request.who());
-  if (body.moving() && is_leaving()) others_->expect_move(request.envelope.source);
+  return grant(request, body, capabilities, standby);
+}
 
-  reply.Clear();
-  reply.set_status(agent::OK);
-  reply.set_lease_s(granted->lease_s);
-  reply.set_heartbeat_s(std::max(1u, granted->lease_s / 3));
-  reply.set_leaving(is_out_of_service());
-  reply.set_failback(others_ != nullptr && others_->allows_failback());
-  reply.set_pinned(others_ != nullptr && selectors_ != nullptr &&
-                   selectors_->is_pinned(request.envelope.source));
-  reply.set_caches_subscribers(selectors_ != nullptr);
-  reply.set_merges_stand_ins(selectors_ != nullptr);
-  reply.set_alone(others_ != nullptr && others_->is_alone());
-  *reply.mutable_router_id() = as_text(options_.router_id);
-  reply.set_router_name(options_.router_name);
-  reply.set_standby(standby);
-  if (others_ != nullptr && others_->round_trip_ns() >= kDistantNs)
-    reply.set_cluster_round_trip_ms(
-        static_cast<std::uint32_t>(others_->round_trip_ns() / kNsPerMs));
-  reply.set_seal(static_cast<agent::SealMode>(tenants_.at(tenant).seal));
-  reply.set_previous_key(request.proof.is_of_previous_key);
-  if (ticket_s != 0) {
-    const Ticket ticket = renewals_->issue(request.who(), standby, request.now);
-    *reply.mutable_ticket() = as_text(ticket);
-    reply.set_ticket_s(ticket_s);
-  }
-  if (reports_ != nullptr && reports_->registered(*granted, body.reports()) && !standby) {
-    const std::uint32_t valid_s = ticket_s + 2 * granted->lease_s;
-    *reply.mutable_report_ticket() = as_text(reports_->issue(request.who(), valid_s, request.now));
-    reply.set_report_s(reports_->interval_s(tenant));
-    reply.set_error_texts(renewals_ != nullptr && renewals_->policy().wants_error_texts);
-  }
-  *reply.mutable_seen_to() = as_text(request.to);
-  std::string& seen_from = *reply.mutable_seen_from() = as_text(request.from.address);
-  seen_from += {static_cast<char>(request.from.port >> 8), static_cast<char>(request.from.port)};
+InBand::Outcome InBand::grant(const Request& request, const agent::Register& body,
+                              std::span<const std::string> capabilities, bool standby) {
+  // These are kept for the same reason as the body.
+  thread_local std::string reply_bytes;
+  thread_local agent::RegisterReply reply;
+  const Requester who = request.who();
+  RegistrationContext context{.envelope = request.envelope,
+                              .body = body,
+                              .proof = request.proof,
+                              .who = who,
+                              .marks = request.marks,
+                              .now = request.now,
+                              .lease = {.id = who.id,
+                                        .name = body.name(),
+                                        .tenant = who.tenant,
+                                        .endpoint = who.endpoint,
+                                        .capabilities = capabilities,
+                                        .lease_s = body.lease_s(),
+                                        .timestamp_ns = who.timestamp_ns,
+                                        .standby = standby,
+                                        .incarnation = body.incarnation(),
+                                        .credential = request.proof.credential,
+                                        .is_of_previous_key = request.proof.is_of_previous_key,
+                                        .seals = body.seals() && request.proof.claims != nullptr,
+                                        .is_from_other_router = request.answer.has_value()}};
+  for (const auto& step : steps_)
+    if (!step->prepare(context)) return {};
+  context.lease.contact = registry_.contacts.number_of(request.to);
+  const auto granted = registry_.leases.register_agent(context.lease, request.now);
+  if (!granted) return refuse(request, granted.error());
+  lists_.close(who);
+
+  begin_reply(request, *granted, standby, reply);
+  for (const auto& step : steps_)
+    step->add_to_reply(context, *granted, reply);
   Outcome outcome;
-  if (selectors_ != nullptr && body.has_selectors() &&
-      !refuses_selectors(credentials_, request.proof, body.selectors(), reply)) {
+  if (context.changes_selectors) {
     outcome.selectors =
         std::make_shared<SelectorRequest>(SelectorRequest{request, body.selectors(), {}});
-  } else if (selectors_ != nullptr) {
-    selectors_->add_state(request.envelope.source, reply);
   }
   reply.SerializeToString(&reply_bytes);
   outcome.reply = reply_to(request, MessageType::kRegisterReply, reply_bytes);
@@ -330,6 +287,23 @@ InBand::Outcome InBand::do_register(const Request& request) {
   outcome.accepted = is_new ? Accepted::kNewAgent : Accepted::kRenewal;
   describe(request, body.name(), standby, *granted, outcome);
   return outcome;
+}
+
+// Replaces the reply's content with the fields that belong to no step.
+void InBand::begin_reply(const Request& request, const Leases::Granted& granted, bool standby,
+                         agent::RegisterReply& reply) const {
+  reply.Clear();
+  reply.set_status(agent::OK);
+  reply.set_lease_s(granted.lease_s);
+  reply.set_heartbeat_s(std::max(1u, granted.lease_s / 3));
+  *reply.mutable_router_id() = as_text(options_.router_id);
+  reply.set_router_name(options_.router_name);
+  reply.set_standby(standby);
+  reply.set_seal(static_cast<agent::SealMode>(tenants_.at(request.envelope.tenant.get()).seal));
+  reply.set_previous_key(request.proof.is_of_previous_key);
+  *reply.mutable_seen_to() = as_text(request.to);
+  std::string& seen_from = *reply.mutable_seen_from() = as_text(request.from.address);
+  seen_from += {static_cast<char>(request.from.port >> 8), static_cast<char>(request.from.port)};
 }
 
 InBand::Outcome InBand::request_list(const Request& request, const std::string& digest) {
@@ -443,7 +417,7 @@ InBand::Outcome InBand::settle(Outcome granted, const Status& durable, Time now)
 void InBand::complete_selectors(const link::SlotHeader& header, const Outcome& outcome) {
   const SelectorRequest& asked = *outcome.selectors;
   if (asked.change) {
-    return selectors_->change(
+    return selectors_.change(
         asked.request.envelope.source, *asked.change,
         [this, header, outcome](const agent::SelectorState& state) {
           // Protobuf reads two messages in a row as one, so this adds a field to the reply.
@@ -464,8 +438,8 @@ void InBand::complete_selectors(const link::SlotHeader& header, const Outcome& o
     replies_.send(header, reply_to(request, MessageType::kResolveReply, reply.SerializeAsString()));
   };
   if (asked.record.lease())
-    selectors_->lease(asked.request.envelope.source, asked.record, tenants, send);
-  selectors_->select(asked.record, tenants, [this, send](const agent::ResolveReply& reply) {
+    selectors_.lease(asked.request.envelope.source, asked.record, tenants, send);
+  selectors_.select(asked.record, tenants, [this, send](const agent::ResolveReply& reply) {
     ++counters_.accepted;
     send(reply);
   });
@@ -517,8 +491,8 @@ void InBand::receive(const link::SlotHeader& header, std::span<const std::uint8_
 
 void InBand::answer(const link::SlotHeader& header, Outcome outcome) {
   log(outcome);
-  if (outcome.accepted != Accepted::kNoAgent && registered_)
-    registered_(header, outcome.accepted == Accepted::kNewAgent);
+  if (outcome.accepted != Accepted::kNoAgent)
+    on_registered_(header, outcome.accepted == Accepted::kNewAgent);
   if (outcome.reply.empty()) return;
   if (!outcome.pending) return replies_.send(header, std::move(outcome.reply));
   replies_.send_when_durable(header, std::move(outcome.reply), *outcome.pending);

@@ -21,6 +21,7 @@
 #include "controlplane/registry/list_uploads.hpp"
 #include "controlplane/registry/other_routers.hpp"
 #include "controlplane/registry/recent_moves.hpp"
+#include "controlplane/registry/registration_step.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/selector_requests.hpp"
 #include "controlplane/registry/shares.hpp"
@@ -52,7 +53,26 @@ class Renewals;
 
 class InBand {
  public:
-  InBand(Registry& registry, const Tenants& tenants, const SipKey& key, InBandOptions options);
+  // All parts are required, and must outlive this object.
+  struct Parts {
+    Registry& registry;
+    const Tenants& tenants;
+    AddressLeases& addresses;
+    SelectorRequests& selectors;
+    Renewals& renewals;
+    CallReports& reports;
+    std::function<bool(std::uint32_t slot)> is_available;  // whether an agent can be reached now
+    // Called for each accepted registration before the reply is sent. `is_new` is false if the same
+    // program only renews its lease.
+    std::function<void(const link::SlotHeader& request, bool is_new)> on_registered;
+    ReplyPath replies;
+  };
+  InBand(Parts parts, const SipKey& key, InBandOptions options);
+  InBand(const InBand&) = delete;
+  InBand& operator=(const InBand&) = delete;
+
+  // Call this once, when the router begins to exchange agents with others.
+  void join_cluster(OtherRouters& others, AgentFinder& finder);
 
   CredentialCheck& credentials() { return credentials_; }
   const CredentialCheck& credentials() const { return credentials_; }
@@ -62,28 +82,7 @@ class InBand {
   // Limits the requests from one source address that an older dataplane passes on. A new limit
   // begins with full allowances.
   void set_request_limit(std::uint32_t per_second);
-  // Whether an agent can be reached now; used in resolve replies.
-  void set_availability(std::function<bool(std::uint32_t slot)> is_available) {
-    is_available_ = std::move(is_available);
-  }
-
-  // Null: this router exchanges no agents with others.
-  void set_other_routers(OtherRouters* others) { others_ = others; }
-  void set_finder(AgentFinder* finder) { finder_ = finder; }
-  // Null: agents cannot send to expressions.
-  void set_addresses(AddressLeases* addresses) { addresses_ = addresses; }
-  // Null: requests that concern selectors are refused.
-  void set_selectors(SelectorRequests* selectors) { selectors_ = selectors; }
-  // Null: agents get no tickets for short heartbeats.
-  void set_renewals(Renewals* renewals) { renewals_ = renewals; }
-  Renewals* renewals() const { return renewals_; }
-  // Null: agents get no tickets for reports of their calls.
-  void set_reports(CallReports* reports) { reports_ = reports; }
-  void set_reply_path(ReplyPath path) { replies_.set_path(std::move(path)); }
-  // Sets the callback for accepted registrations, which is called before the reply is sent.
-  // `is_new` is false if the same program only renews its lease.
-  using OnRegistered = std::function<void(const link::SlotHeader& request, bool is_new)>;
-  void on_registered(OnRegistered callback) { registered_ = std::move(callback); }
+  Renewals& renewals() const { return renewals_; }
 
   // Handles a request that was received by the dataplane: logs it, and answers it as soon as the
   // reply may be sent.
@@ -134,6 +133,11 @@ class InBand {
   Outcome refuse(const Request& request, const Error& error);
   Outcome refuse(const Request& request, const Denied& denied);
   Outcome do_register(const Request& request);
+  // Runs the steps of a registration that has passed all checks, and requests its lease.
+  Outcome grant(const Request& request, const agent::Register& body,
+                std::span<const std::string> capabilities, bool standby);
+  void begin_reply(const Request& request, const Leases::Granted& granted, bool standby,
+                   agent::RegisterReply& reply) const;
   Outcome request_list(const Request& request, const std::string& digest);
   void keep_draining(const Request& request, const std::string& name,
                      std::vector<std::string>& capabilities) const;
@@ -169,14 +173,15 @@ class InBand {
   InBandOptions options_;
   CredentialCheck credentials_;
   Vouchers vouchers_{tenants_};
+  AddressLeases& addresses_;
+  SelectorRequests& selectors_;
+  Renewals& renewals_;
   std::function<bool(std::uint32_t)> is_available_;
-  OnRegistered registered_;
+  std::function<void(const link::SlotHeader&, bool)> on_registered_;
+  // These two are null until join_cluster().
   OtherRouters* others_ = nullptr;
   AgentFinder* finder_ = nullptr;
-  AddressLeases* addresses_ = nullptr;
-  SelectorRequests* selectors_ = nullptr;
-  Renewals* renewals_ = nullptr;
-  CallReports* reports_ = nullptr;
+  std::vector<std::unique_ptr<RegistrationStep>> steps_;
   DelayedReplies replies_;
   std::vector<IpAddress> public_;
   RecentMoves moves_;

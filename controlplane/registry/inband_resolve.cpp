@@ -48,17 +48,12 @@ std::optional<InBand::Outcome> InBand::lease_address(const Request& request,
   const auto expression = Expression::parse(text);
   if (!expression) return refuse(request, agent::BAD_REQUEST, expression.error().message());
   if (expression->is_name()) return std::nullopt;
-  if (addresses_ == nullptr) {
-    return refuse(request, agent::BAD_REQUEST,
-                  "this router supports only capability names, not expressions");
-  }
   const std::uint16_t tenant = request.envelope.tenant.get();
   Result<std::uint32_t> lease_s;
   registry_.directory.admission().shares().time.run(tenant, [&] {
-    lease_s = addresses_->lease(*expression, tenant, request.now.monotonic_ns);
+    lease_s = addresses_.lease(*expression, tenant, request.now.monotonic_ns);
     if (!lease_s) return;
-    resolver.add_address(expression->id(), *lease_s, *addresses_, registry_.agents(),
-                         is_available_);
+    resolver.add_address(expression->id(), *lease_s, addresses_, registry_.agents(), is_available_);
   });
   if (!lease_s) return refuse(request, lease_s.error());
   return std::nullopt;
@@ -73,9 +68,7 @@ InBand::Outcome InBand::do_bindings(const Request& request, const std::string& i
   agent::ResolveReply reply;
   for (std::size_t offset = 0; offset < ids.size(); offset += sizeof(Id)) {
     const auto id = load<Id>(ids.data() + offset);
-    const auto has_policy = [&](std::uint16_t owner) {
-      return addresses_ != nullptr && addresses_->has_policy(id, owner);
-    };
+    const auto has_policy = [&](std::uint16_t owner) { return addresses_.has_policy(id, owner); };
     auto binding = agent::Binding::kFree;
     if (has_policy(asker) || std::ranges::any_of(tenant.allow, has_policy))
       binding = agent::Binding::kBound;
@@ -98,13 +91,9 @@ InBand::Outcome InBand::do_trust(const Request& request, std::uint32_t tenant) {
 }
 
 InBand::Outcome InBand::do_select(const Request& request, const agent::RecordQuery& record) {
-  if (selectors_ == nullptr) {
-    return refuse(request, agent::BAD_REQUEST,
-                  "this router does not support selectors (content-based subscriptions)");
-  }
   if (record.released() != 0) {
     ++counters_.accepted;
-    selectors_->release(request.envelope.source, record.released());
+    selectors_.release(request.envelope.source, record.released());
     return {};
   }
   Outcome outcome;

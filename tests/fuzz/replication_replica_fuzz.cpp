@@ -24,6 +24,7 @@
 #include "controlplane/cluster/replication/protocol/replica.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/fuzz/fuzz.hpp"
+#include "tests/unit/controlplane/cluster/replication/scripted_answers.hpp"
 
 namespace sluice::replication {
 namespace {
@@ -519,8 +520,10 @@ class Scene {
   Questions::Send send_{
       [this](std::uint32_t peer, const Frame& frame) { return us_.replica->send(peer, frame); }};
   Handover handover_{us_.registry, us_.table, us_.config.router, send_};
+  ScriptedAnswers local_answers_;
   Finder finder_{{.registry = us_.registry,
                   .claims = us_.table,
+                  .answers = local_answers_,
                   .send = send_,
                   .routers = [this](std::uint32_t only) { return routers(only); },
                   .wake = [] {},

@@ -181,8 +181,7 @@ inline constexpr MemberRow kMemberRows[] = {
 };
 
 inline double of_renewals(const MetricSources& sources, auto part, auto value) {
-  const Renewals* renewals = sources.inband.renewals();
-  return renewals == nullptr ? 0 : static_cast<double>((renewals->*part)().*value);
+  return static_cast<double>((sources.inband.renewals().*part)().*value);
 }
 
 // Metrics of the control plane itself.

@@ -288,14 +288,13 @@ void fill_status(const Subsystems& subsystems, proto::StatusReply& to) {
     fill_dataplane(subsystems, *status, *to.mutable_dataplane());
   }
   fill_registry(subsystems, *to.mutable_registry());
-  if (const Renewals* renewals = subsystems.inband.renewals()) {
-    auto& load = *to.mutable_renewals();
-    load.set_heartbeats(renewals->load().heartbeats);
-    load.set_heartbeats_limit(renewals->policy().heartbeats_per_second);
-    load.set_requests(renewals->load().requests);
-    load.set_requests_limit(renewals->policy().requests_per_second);
-    load.set_dropped(renewals->load().dropped);
-  }
+  const Renewals& renewals = subsystems.inband.renewals();
+  auto& load = *to.mutable_renewals();
+  load.set_heartbeats(renewals.load().heartbeats);
+  load.set_heartbeats_limit(renewals.policy().heartbeats_per_second);
+  load.set_requests(renewals.load().requests);
+  load.set_requests_limit(renewals.policy().requests_per_second);
+  load.set_dropped(renewals.load().dropped);
   fill_store(subsystems.runtime.store_info(), *to.mutable_store());
   fill_image(subsystems.runtime.image_info(), *to.mutable_base());
 }

@@ -175,11 +175,9 @@ void AgentExchange::start(const Parts& parts, const config::Config& config,
       std::make_unique<RouterFile>(config.router.state_dir, monotonic_ns(), realtime_ns());
   options.remembered = router_file_->load();
   auto started = Replication::start(parts.io, parts.registry, parts.next_hops, parts.programmer,
-                                    std::move(options));
+                                    parts.answers, std::move(options));
   if (started) {
     replication_ = std::move(*started);
-    replication_->finder().set_findings(
-        [this] { return Audit(replication_->status()).for_other_router(); });
     return;
   }
   spdlog::error(

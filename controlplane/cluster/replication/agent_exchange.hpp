@@ -31,6 +31,7 @@ class AgentExchange {
     controlplane::NextHopTable& next_hops;
     controlplane::Programmer& programmer;
     const controlplane::Host& host;
+    LocalAnswers& answers;
     std::function<void(std::function<void(Status)>)> when_applied;  // see ClaimGate::Path
   };
 

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <utility>
 
+#include "controlplane/cluster/replication/audit.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::replication {
@@ -50,7 +51,7 @@ Dialer dialer_of(std::string_view bytes) {
 }  // namespace
 
 Replication::Replication(asio::io_context& io, controlplane::Registry& registry,
-                         const ReplicationOptions& options)
+                         LocalAnswers& answers, const ReplicationOptions& options)
     : io_(io),
       registry_(registry),
       claims_(SipKey::of(options.replica.sum_key), options.claims),
@@ -65,6 +66,7 @@ Replication::Replication(asio::io_context& io, controlplane::Registry& registry,
       evacuation_(registry, claims_, [this] { say_farewell(); }),
       finder_({.registry = registry,
                .claims = claims_,
+               .answers = answers,
                .send = [this](std::uint32_t router,
                               const Frame& frame) { return replica_.send(router, frame); },
                .routers = [this](std::uint32_t number) { return known_routers(number); },
@@ -76,7 +78,8 @@ Replication::Replication(asio::io_context& io, controlplane::Registry& registry,
                      return peer == peers_.end() ? std::string() : peer->second.router.name;
                    },
                .time = &registry.directory.admission().shares().time,
-               .departed = [this](const std::string& name) { remembered_.erase(name); }}),
+               .departed = [this](const std::string& name) { remembered_.erase(name); },
+               .findings = [this] { return Audit(status()).for_other_router(); }}),
       standbys_(registry.directory, claims_, options.replica.router),
       revocations_(revocation_parts(), options.expected_routers, monotonic_ns()),
       remembered_(options.remembered),
@@ -125,12 +128,10 @@ void Replication::observe(controlplane::Registry& registry, controlplane::NextHo
   });
 }
 
-Result<std::unique_ptr<Replication>> Replication::start(asio::io_context& io,
-                                                        controlplane::Registry& registry,
-                                                        controlplane::NextHopTable& next_hops,
-                                                        controlplane::Programmer& programmer,
-                                                        ReplicationOptions options) {
-  std::unique_ptr<Replication> self(new Replication(io, registry, options));
+Result<std::unique_ptr<Replication>> Replication::start(
+    asio::io_context& io, controlplane::Registry& registry, controlplane::NextHopTable& next_hops,
+    controlplane::Programmer& programmer, LocalAnswers& answers, ReplicationOptions options) {
+  std::unique_ptr<Replication> self(new Replication(io, registry, answers, options));
   options.streams.run = [&io](std::function<void()> job) { asio::post(io, std::move(job)); };
   options.streams.dialer_of = dialer_of;
   options.streams.on_double = [&io, raw = self.get()](const Id& id, const Endpoint& from) {

@@ -55,11 +55,9 @@ class Replication final : public controlplane::OtherRouters,
  public:
   // Fails if the address for connections cannot be bound. Must be created after all objects that
   // observe the directory and program routes.
-  static Result<std::unique_ptr<Replication>> start(asio::io_context& io,
-                                                    controlplane::Registry& registry,
-                                                    controlplane::NextHopTable& next_hops,
-                                                    controlplane::Programmer& programmer,
-                                                    ReplicationOptions options);
+  static Result<std::unique_ptr<Replication>> start(
+      asio::io_context& io, controlplane::Registry& registry, controlplane::NextHopTable& next_hops,
+      controlplane::Programmer& programmer, LocalAnswers& answers, ReplicationOptions options);
   ~Replication() override;
   Replication(const Replication&) = delete;
   Replication& operator=(const Replication&) = delete;
@@ -173,7 +171,7 @@ class Replication final : public controlplane::OtherRouters,
     std::uint64_t contact_ns = monotonic_ns();  // when it was last connected, or became known
   };
 
-  Replication(asio::io_context& io, controlplane::Registry& registry,
+  Replication(asio::io_context& io, controlplane::Registry& registry, LocalAnswers& answers,
               const ReplicationOptions& options);
   // Adds the observers. Called last, after everything that can fail, because observers cannot be
   // removed.

@@ -12,7 +12,7 @@ namespace sluice::controlplane {
 
 LinkedSelectors::LinkedSelectors(asio::io_context& io, Registry& registry, const Tenants& tenants,
                                  const SipKey& key, store::Index& index,
-                                 const Forwarding& forwarding, InBand& inband)
+                                 const Forwarding& forwarding)
     : selectors_(
           registry, tenants, key,
           [&index](store::WriteBatch batch, std::function<void(Status)> done) {
@@ -31,7 +31,6 @@ LinkedSelectors::LinkedSelectors(asio::io_context& io, Registry& registry, const
         return index.members(kSelectorsTable, tenant, set);
       });
   registry.directory.observe(selectors_);
-  inband.set_selectors(&messages_);
 }
 
 }  // namespace sluice::controlplane

@@ -26,11 +26,11 @@ bool has(const std::set<InterfaceAddress>& addresses, const IpAddress& address) 
 }
 }  // namespace
 
-Host::Host(Kernel& kernel, std::vector<HostPort> ports)
+Host::Host(Kernel& kernel, std::vector<HostPort> ports, std::function<bool()> are_ports_changing)
     : kernel_(kernel),
       interfaces_(
           kernel, std::move(ports), [this](std::uint16_t port) { forget_states(port); },
-          [this](std::uint16_t port) { try_again(port); }) {}
+          [this](std::uint16_t port) { try_again(port); }, std::move(are_ports_changing)) {}
 
 // ---- ports -------------------------------------------------------------------------------------
 

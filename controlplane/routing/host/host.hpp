@@ -31,7 +31,11 @@ class Host final : public NextHops, public KernelListener {
  public:
   static constexpr std::uint16_t kNoPort = HostInterfaces::kNoPort;
 
-  Host(Kernel& kernel, std::vector<HostPort> ports);
+  // While `are_ports_changing` returns true, an interface that disappears is no cause for a
+  // warning.
+  Host(
+      Kernel& kernel, std::vector<HostPort> ports,
+      std::function<bool()> are_ports_changing = [] { return false; });
   Host(const Host&) = delete;
   Host& operator=(const Host&) = delete;
 

@@ -44,8 +44,11 @@ bool can_serve(const IpAddress& address) {
 }  // namespace
 
 HostInterfaces::HostInterfaces(Kernel& kernel, std::vector<HostPort> ports, OnPort on_gone,
-                               OnPort on_link)
-    : kernel_(kernel), on_gone_(std::move(on_gone)), on_link_(std::move(on_link)) {
+                               OnPort on_link, std::function<bool()> are_ports_changing)
+    : kernel_(kernel),
+      on_gone_(std::move(on_gone)),
+      on_link_(std::move(on_link)),
+      are_ports_changing_(std::move(are_ports_changing)) {
   set_ports(std::move(ports));
 }
 
@@ -208,8 +211,9 @@ void HostInterfaces::gone(std::uint32_t ifindex) {
   const auto number = port_of(ifindex);
   if (number == kNoPort) return;
   Port& port = ports_[number];
+  // When a port is removed, its interface disappears, too.
   log(fmt::format("event=host_interface_gone interface={} ifindex={}", port.interface, ifindex),
-      true);
+      !are_ports_changing_());
   port_by_ifindex_.erase(ifindex);
   settled_ns_ = now_ns_ + kSettleNs;
   port.ifindex = 0;

@@ -62,7 +62,8 @@ class HostInterfaces {
   // `on_gone` is called with the port whose interface has disappeared, `on_link` with a port that
   // has a link again.
   using OnPort = std::function<void(std::uint16_t)>;
-  HostInterfaces(Kernel& kernel, std::vector<HostPort> ports, OnPort on_gone, OnPort on_link);
+  HostInterfaces(Kernel& kernel, std::vector<HostPort> ports, OnPort on_gone, OnPort on_link,
+                 std::function<bool()> are_ports_changing);
   void on_log(std::function<void(const std::string&, bool)> log) { log_ = std::move(log); }
 
   // Replaces the ports. A port whose interface is already known keeps the interface's state.
@@ -131,6 +132,7 @@ class HostInterfaces {
   std::set<InterfaceAddress> seen_loopback_;  // in the current dump
   OnPort on_gone_;
   OnPort on_link_;
+  std::function<bool()> are_ports_changing_;
   std::function<void(const std::string&, bool)> log_;
   bool changed_ = false;
   std::uint64_t now_ns_ = 0;

@@ -29,14 +29,7 @@ LinkedRenewals::LinkedRenewals(const Parts& parts)
       reports_(parts.registry, {.router = parts.router,
                                 .ticket_key = ticket_key(parts.secrets),
                                 .answer = std::bind_front(&LinkedRenewals::answer, this)}) {
-  parts_.inband.set_reports(&reports_);
-  parts_.inband.set_renewals(&renewals_);
   parts_.link.observe(*this);
-}
-
-LinkedRenewals::~LinkedRenewals() {
-  parts_.inband.set_renewals(nullptr);
-  parts_.inband.set_reports(nullptr);
 }
 
 void LinkedRenewals::on_connected() {
@@ -66,12 +59,13 @@ void LinkedRenewals::answer(const link::Beat& beat, const Envelope& envelope) {
       parts_.link.inject(to, {reinterpret_cast<const std::uint8_t*>(&envelope), sizeof envelope});
 }
 
-void LinkedRenewals::tick(Time now, std::uint16_t message_port) {
+void LinkedRenewals::tick(Time now, std::uint16_t message_port, bool is_out_of_service,
+                          std::uint64_t requests) {
   message_port_ = message_port;
   const LinkInfo& link = parts_.link.info();
   // Until the first connection, it is unknown whether the dataplane still has the cluster's routes.
-  const bool is_out_of_service = link.connections != 0 && parts_.inband.is_out_of_service();
-  link::HeartbeatSettings settings = renewals_.settings(is_out_of_service, now);
+  link::HeartbeatSettings settings =
+      renewals_.settings(link.connections != 0 && is_out_of_service, now);
   settings.reports = 1;
   parts_.programmer.router().set_heartbeats(settings);
   reports_.tick(now.monotonic_ns);
@@ -87,7 +81,7 @@ void LinkedRenewals::tick(Time now, std::uint16_t message_port) {
                           ? ReceiveLosses::Period()
                           : losses_.read(*status, parts_.link.nics(), link.punts_lost);
   if (losses.endangers_leases) renewals_.missed_any(now.monotonic_ns);
-  renewals_.measure(now.monotonic_ns, parts_.inband.counters().requests, losses.requests);
+  renewals_.measure(now.monotonic_ns, requests, losses.requests);
 }
 
 }  // namespace sluice::controlplane

@@ -8,8 +8,8 @@
 #include <string_view>
 
 #include "controlplane/registry/call_reports.hpp"
-#include "controlplane/registry/inband.hpp"
 #include "controlplane/registry/renewals.hpp"
+#include "controlplane/registry/selector_requests.hpp"
 #include "controlplane/routing/link/link.hpp"
 #include "controlplane/routing/link/receive_losses.hpp"
 
@@ -19,7 +19,6 @@ class LinkedRenewals final : private LinkObserver {
  public:
   struct Parts {
     Registry& registry;
-    InBand& inband;
     const SelectorRequests& selectors;
     Programmer& programmer;
     Link& link;
@@ -27,12 +26,12 @@ class LinkedRenewals final : private LinkObserver {
     CapabilitySecrets secrets;
   };
   explicit LinkedRenewals(const Parts& parts);
-  ~LinkedRenewals() override;
   LinkedRenewals(const LinkedRenewals&) = delete;
   LinkedRenewals& operator=(const LinkedRenewals&) = delete;
 
-  // Call this before leases expire.
-  void tick(Time now, std::uint16_t message_port);
+  // Call this before leases expire. `requests` counts all requests of agents so far.
+  void tick(Time now, std::uint16_t message_port, bool is_out_of_service, std::uint64_t requests);
+  Renewals& renewals() { return renewals_; }
   const Renewals& renewals() const { return renewals_; }
   CallReports& reports() { return reports_; }
   const CallReports& reports() const { return reports_; }

@@ -318,7 +318,7 @@ Status Configurator::apply(config::Config& next, Time now) {
   inband_.credentials().set_gateways(gateway_addresses(next));
   inband_.set_public_addresses(next.router.public_addresses);
   inband_.set_request_limit(requests_per_sender(next));
-  if (Renewals* renewals = inband_.renewals()) renewals->configure(renewal_policy_of(next));
+  inband_.renewals().configure(renewal_policy_of(next));
   programmer_.router().set(settings_of(next));
   apply_tenants(next);
   inband_.credentials().review();

@@ -12,6 +12,7 @@
 #include "controlplane/cluster/replication/replication.hpp"
 #include "tests/support/captured_log.hpp"
 #include "tests/support/stream_ends.hpp"
+#include "tests/unit/controlplane/cluster/replication/scripted_answers.hpp"
 #include "tests/unit/controlplane/routing/tables/forwarding_fixture.hpp"
 
 namespace sluice::replication {
@@ -29,7 +30,8 @@ class ExchangeTest : public controlplane::ForwardingTest {
     options.streams.encryption = false;
     options.streams.settings = End::Setup{}.settings;
     options.streams.log = [](const std::string&, bool) {};
-    exchange_ = *Replication::start(io_, registry_, hops_, programmer_, std::move(options));
+    exchange_ =
+        *Replication::start(io_, registry_, hops_, programmer_, answers_, std::move(options));
     peer_.streams->connect(id_of(9), {});
     exchange_->set_routers({router()});
   }
@@ -88,6 +90,7 @@ class ExchangeTest : public controlplane::ForwardingTest {
   }
 
   testing::CapturedLog log_;
+  ScriptedAnswers answers_;
   asio::io_context io_;
   End peer_{1, {.encryption = false}};
   std::unique_ptr<Replication> exchange_;

@@ -156,7 +156,6 @@ void Finder::recall(std::uint32_t router, std::uint16_t tenant, const SmallFilte
 }
 
 void Finder::add_selected(std::uint32_t router, const Find& question, Found& answer) const {
-  if (!select_) return;
   SoughtSelectors sought{
       .tenants = {question.tenants().begin(), question.tenants().end()},
       .from = {.tenant = static_cast<std::uint16_t>(question.selectors().from().tenant()),
@@ -165,7 +164,7 @@ void Finder::add_selected(std::uint32_t router, const Find& question, Found& ans
       .is_leased = question.selectors().lease(),
       .asking_router = router};
   for_each_id(question.selectors().ids(), [&](const Id& id) { sought.selectors.push_back(id); });
-  const controlplane::SelectedAgents selected = select_(sought);
+  const controlplane::SelectedAgents selected = parts_.answers.select(sought);
   answer.set_partial(selected.is_partial);
   add_absent(question, answer);
   for (std::size_t i = 0; i < selected.agents.size(); ++i) {

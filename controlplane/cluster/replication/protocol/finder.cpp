@@ -214,20 +214,20 @@ void Finder::receive(std::uint32_t router, const Find& question) {
   Frame frame;
   Found& answer = *frame.mutable_found();
   answer.set_number(question.number());
-  if (question.has_changed() && question.tenants_size() == 1 && on_recall_) {
-    return on_recall_(static_cast<std::uint16_t>(question.tenants(0)),
-                      SmallFilter::from(question.changed()),
-                      [this, router, frame] { parts_.send(router, frame); });
+  if (question.has_changed() && question.tenants_size() == 1) {
+    return parts_.answers.recall(static_cast<std::uint16_t>(question.tenants(0)),
+                                 SmallFilter::from(question.changed()),
+                                 [this, router, frame] { parts_.send(router, frame); });
   }
   if (question.has_selectors()) add_selected(router, question, answer);
   add_agents(question, answer);
   if (question.has_names()) add_own_names(question, answer);
-  if (question.has_calls() && calls_) answer.set_calls(calls_(question.calls()));
-  if (question.has_findings() && findings_) *answer.mutable_findings() = findings_();
+  if (question.has_calls()) answer.set_calls(parts_.answers.calls(question.calls()));
+  if (question.has_findings()) *answer.mutable_findings() = parts_.findings();
   if (question.has_trace()) {
     const auto& message = question.trace();
     const OwnTraces own =
-        traces_ ? traces_(load<Id>(message.source().data()), message.sequence()) : OwnTraces{};
+        parts_.answers.traces(load<Id>(message.source().data()), message.sequence());
     answer.mutable_traces()->Add(own.records.begin(), own.records.end());
     answer.set_no_traces(!own.possible);
   }
@@ -291,7 +291,7 @@ void Finder::add_agent(const Find& question, std::uint32_t slot, Found& answer) 
   told.set_kind(static_cast<std::uint32_t>(
       agent.kind == AgentKind::kStatic ? ClaimKind::kConfigured : ClaimKind::kRegistered));
   told.set_since_s(agent.added_s);
-  told.set_available(is_available_ && is_available_(slot));
+  told.set_available(parts_.answers.is_available(slot));
   for (auto& name : parts_.registry.agents().capabilities().names_of(agent.capabilities))
     told.add_capabilities(std::move(name));
 }

@@ -46,8 +46,7 @@ struct SoughtTraces {
   Id source;
   std::uint32_t sequence = 0;
 };
-// The records of a message at other routers, as returned by the function that set_traces() has set
-// at those routers.
+// The records of a message at other routers, as their LocalAnswers::traces() returns them.
 struct FoundTraces {
   std::vector<std::string> records;
   std::vector<std::string> silent;  // routers that did not answer
@@ -58,7 +57,7 @@ struct OwnTraces {
   bool possible = false;  // whether the dataplane writes records
 };
 
-// A question about calls, as the function of set_calls() takes it at the other routers.
+// A question about calls, as LocalAnswers::calls() takes it at the other routers.
 struct SoughtCalls {
   std::string question;
   std::set<std::string> without;  // routers that are not asked
@@ -75,11 +74,29 @@ struct FoundFindings {
   std::vector<std::string> silent;
 };
 
+// The parts of this router that answer the questions of other routers.
+class LocalAnswers {
+ public:
+  virtual ~LocalAnswers() = default;
+  // Returns whether an agent of this router can be reached.
+  virtual bool is_available(std::uint32_t slot) = 0;
+  // Returns the agents of this router that have one of the selectors.
+  virtual controlplane::SelectedAgents select(const controlplane::SoughtSelectors& sought) = 0;
+  // Handles the Finder::recall() of another router.
+  virtual void recall(std::uint16_t tenant, const SmallFilter& changed,
+                      std::function<void()> done) = 0;
+  // Returns the records that this router has of a message.
+  virtual OwnTraces traces(const Id& source, std::uint32_t sequence) = 0;
+  // Answers a question about calls. The answer must fit into a frame.
+  virtual std::string calls(const std::string& question) = 0;
+};
+
 class Finder final : public controlplane::AgentFinder, public controlplane::SelectorFinder {
  public:
   struct Parts {
     const controlplane::Registry& registry;
     const ClaimTable& claims;
+    LocalAnswers& answers;
     Questions::Send send;
     // Returns the router with this number in the claim table; kNoIndex: all routers.
     std::function<std::vector<KnownRouter>(std::uint32_t number)> routers;
@@ -89,6 +106,7 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
     controlplane::WorkTime* time = nullptr;  // null: questions for names cost the tenants nothing
     // Is called when another router knows that an absent one has departed.
     std::function<void(const std::string& name)> departed = [](const std::string&) {};
+    std::function<Findings()> findings = [] { return Findings(); };  // for find_findings()
   };
   explicit Finder(Parts parts) : parts_(std::move(parts)), questions_(parts_.send) {}
 
@@ -109,31 +127,8 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   void find_traces(const SoughtTraces& sought, std::function<void(FoundTraces)> done);
   // Likewise (find_calls.cpp).
   void find_calls(const SoughtCalls& sought, std::function<void(FoundCalls)> done);
-  // Asks all connected routers for the result of the function that set_findings() has set there.
+  // Asks all connected routers for the result of their Parts::findings.
   void find_findings(std::function<void(FoundFindings)> done);
-  void set_findings(std::function<Findings()> findings) { findings_ = std::move(findings); }
-
-  // Whether an agent of this router can be reached; part of its answers.
-  void set_availability(std::function<bool(std::uint32_t slot)> is_available) {
-    is_available_ = std::move(is_available);
-  }
-
-  // Returns the records that this router has of a message.
-  using Traces = std::function<OwnTraces(const Id& source, std::uint32_t sequence)>;
-  void set_traces(Traces traces) { traces_ = std::move(traces); }
-
-  // Answers a question about calls, in less than kMostFrameBytes.
-  using Calls = std::function<std::string(const std::string& question)>;
-  void set_calls(Calls calls) { calls_ = std::move(calls); }
-
-  // Returns the agents of this router that have one of the selectors.
-  using Select =
-      std::function<controlplane::SelectedAgents(const controlplane::SoughtSelectors& sought)>;
-  void set_select(Select select) { select_ = std::move(select); }
-  // Handles the recall() of another router.
-  using OnRecall = std::function<void(std::uint16_t tenant, const SmallFilter& changed,
-                                      std::function<void()> done)>;
-  void on_recall(OnRecall callback) { on_recall_ = std::move(callback); }
 
   void set_round_trip(std::uint64_t ns) { questions_.set_round_trip(ns); }
 
@@ -159,12 +154,6 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
 
   Parts parts_;
   Questions questions_;
-  std::function<bool(std::uint32_t)> is_available_;
-  Traces traces_;
-  Calls calls_;
-  std::function<Findings()> findings_;
-  Select select_;
-  OnRecall on_recall_;
   // These routers have left a search for selectors unanswered, first at these times.
   std::map<std::uint32_t, std::uint64_t> unresponsive_;
 };

@@ -13,7 +13,7 @@
 namespace sluice::controlplane::call_reports_test {
 namespace {
 
-constexpr SipKey kTicketKey{7, 8};
+constexpr SipKey kTicketKey = WiredInBand::kTicketKey;
 constexpr std::string_view kReport = "\x0a\x08\x1a\x04work\x28\x07";
 
 std::string name_of(unsigned number) {
@@ -36,7 +36,9 @@ link::Report report_of(unsigned agent, std::uint16_t number, std::uint16_t tenan
 class ReportsOfCalls : public InBandTest, private CallObserver {
  protected:
   ReportsOfCalls() {
-    inband_.set_reports(&reports_);
+    wired_.on_answer = [this](const link::Beat&, const Envelope& answer) {
+      answer_ = read_heartbeat_reply(answer);
+    };
     reports_.observe(this);
   }
 
@@ -67,12 +69,7 @@ class ReportsOfCalls : public InBandTest, private CallObserver {
   std::uint64_t calls_ = 0;
   std::string last_;
   HeartbeatReply answer_;
-  CallReports reports_{registry_,
-                       {.router = router_,
-                        .ticket_key = kTicketKey,
-                        .answer = [this](const link::Beat&, const Envelope& answer) {
-                          answer_ = read_heartbeat_reply(answer);
-                        }}};
+  CallReports& reports_ = wired_.reports;
 };
 
 TEST_F(ReportsOfCalls, OnlyAgentsThatAskGetATicketAndOnlyIfTheDataplaneKnowsReports) {
@@ -96,8 +93,12 @@ TEST_F(ReportsOfCalls, OnlyAgentsThatAskGetATicketAndOnlyIfTheDataplaneKnowsRepo
 }
 
 TEST_F(ReportsOfCalls, ALeaseFromBeforeARestartIsUnknownUntilItsAgentReports) {
-  inband_.set_reports(nullptr);
-  join(1);
+  ASSERT_TRUE(registry_.leases.register_agent({.id = id_of_name(name_of(1)),
+                                               .name = name_of(1),
+                                               .tenant = 1,
+                                               .endpoint = endpoint_of(1),
+                                               .timestamp_ns = now().realtime_ns},
+                                              now()));
   EXPECT_EQ(reporting(1), Reporting::kUnknown);
   EXPECT_EQ(reports_.count(1, Reporting::kUnknown), 1U);
   take(report_of(1, 12'000));

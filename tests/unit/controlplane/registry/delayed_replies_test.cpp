@@ -13,21 +13,20 @@ using Reply = DelayedReplies::Reply;
 // The store and the dataplane are ready when the test says so.
 class DelayedRepliesTest : public ::testing::Test {
  protected:
-  DelayedRepliesTest() {
-    replies_.set_path(
-        {.when_durable = [this](auto callback) { durable_.push_back(std::move(callback)); },
-         .when_groups_built =
-             [this](auto tenant, auto callback) {
-               if (tenant != kBusyTenant) return callback();
-               built_.emplace_back([callback](const Status&) { callback(); });
-             },
-         .when_applied = [this](auto callback) { applied_.push_back(std::move(callback)); },
-         .is_decided = [this](const IpAddress&) { return decided_; },
-         .inject = [this](const link::SlotHeader& to,
-                          std::span<const std::uint8_t> reply) -> Status {
-           sent_.emplace_back(to, Reply(reply.begin(), reply.end()));
-           return {};
-         }});
+  ReplyPath path() {
+    return {.when_durable = [this](auto callback) { durable_.push_back(std::move(callback)); },
+            .when_groups_built =
+                [this](auto tenant, auto callback) {
+                  if (tenant != kBusyTenant) return callback();
+                  built_.emplace_back([callback](const Status&) { callback(); });
+                },
+            .when_applied = [this](auto callback) { applied_.push_back(std::move(callback)); },
+            .is_decided = [this](const IpAddress&) { return decided_; },
+            .inject = [this](const link::SlotHeader& to,
+                             std::span<const std::uint8_t> reply) -> Status {
+              sent_.emplace_back(to, Reply(reply.begin(), reply.end()));
+              return {};
+            }};
   }
 
   using Waiting = std::deque<ReplyPath::Callback>;
@@ -52,9 +51,9 @@ class DelayedRepliesTest : public ::testing::Test {
   Waiting built_;
   Waiting applied_;
   std::vector<std::pair<link::SlotHeader, Reply>> sent_;
-  DelayedReplies replies_{[](Reply granted, const PendingRequest&, const Status& durable) {
-    return durable ? std::move(granted) : Reply{4};
-  }};
+  DelayedReplies replies_{path(), [](Reply granted, const PendingRequest&, const Status& durable) {
+                            return durable ? std::move(granted) : Reply{4};
+                          }};
 };
 
 TEST_F(DelayedRepliesTest, WaitForTheStoreAndThenForTheDataplane) {

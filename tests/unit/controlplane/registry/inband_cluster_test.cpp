@@ -27,10 +27,31 @@ struct OneOtherRouter final : OtherRouters {
   bool handing_over = false;
 };
 
-class InClusterTest : public InBandTest {
- protected:
-  InClusterTest() { inband_.set_other_routers(&others_); }
+// Another router with agent a/b/c/8, which offers `echo`.
+struct OneOtherAgent final : AgentFinder {
+  void find(const Sought&, std::function<void(FoundAgents)>) override {
+    ADD_FAILURE() << "handle() only says what must be searched for";
+  }
+  void find_names(const SoughtNames&, std::function<void(FoundNames)>) override {
+    ADD_FAILURE() << "handle() only says what must be searched for";
+  }
+  std::string router_name(const Id& router) const override {
+    return router == id_of_name("router/b") ? "b" : "";
+  }
+  static FoundAgents found(std::uint16_t tenant) {
+    return {.agents = {{.id = id_of_name("a/b/c/8"),
+                        .name = "a/b/c/8",
+                        .tenant = tenant,
+                        .endpoint = {},
+                        .capabilities = {"echo"},
+                        .available = true,
+                        .router = "b"}},
+            .silent = {}};
+  }
+};
 
+class WithoutClusterTest : public InBandTest {
+ protected:
   // A registration that reaches this router at 10.0.0.1. `router`: the address that it names; null:
   // none, like an agent of release 0.1.0.
   std::vector<std::uint8_t> request(const char* router, bool standby = false) {
@@ -52,8 +73,14 @@ class InClusterTest : public InBandTest {
   agent::ReplyStatus status(const InBand::Outcome& outcome) {
     return parse<agent::RegisterReply>(outcome, MessageType::kRegisterReply).status();
   }
+};
+
+class InClusterTest : public WithoutClusterTest {
+ protected:
+  InClusterTest() { inband_.join_cluster(others_, finder_); }
 
   OneOtherRouter others_;
+  OneOtherAgent finder_;
 };
 
 TEST_F(InClusterTest, ARouterThatLeavesSaysSoAndTakesNoNewAgents) {
@@ -77,9 +104,10 @@ TEST_F(InClusterTest, ARequestForAnotherRouterIsRefused) {
   EXPECT_EQ(registry_.agents().size(), 0u);
   EXPECT_EQ(status(handle(request("10.0.0.1"))), agent::OK);
   EXPECT_EQ(status(handle(request(nullptr))), agent::OK);
-  inband_.set_other_routers(nullptr);
-  EXPECT_EQ(status(handle(request("10.0.9.1"))), agent::OK)
-      << "without a cluster, address translation does no harm";
+}
+
+TEST_F(WithoutClusterTest, AddressTranslationDoesNoHarm) {
+  EXPECT_EQ(status(handle(request("10.0.9.1"))), agent::OK);
 }
 
 TEST_F(InClusterTest, TheRouterThatHasTheAgentIsAskedFirst) {
@@ -139,32 +167,8 @@ TEST_F(InClusterTest, ARequestThatAMoveHasOvertakenIsRejectedWithoutAWarning) {
   }
 }
 
-// Another router with agent a/b/c/8, which offers `echo`.
-struct OneOtherAgent final : AgentFinder {
-  void find(const Sought&, std::function<void(FoundAgents)>) override {
-    ADD_FAILURE() << "handle() only says what must be searched for";
-  }
-  void find_names(const SoughtNames&, std::function<void(FoundNames)>) override {
-    ADD_FAILURE() << "handle() only says what must be searched for";
-  }
-  std::string router_name(const Id& router) const override {
-    return router == id_of_name("router/b") ? "b" : "";
-  }
-  static FoundAgents found(std::uint16_t tenant) {
-    return {.agents = {{.id = id_of_name("a/b/c/8"),
-                        .name = "a/b/c/8",
-                        .tenant = tenant,
-                        .endpoint = {},
-                        .capabilities = {"echo"},
-                        .available = true,
-                        .router = "b"}},
-            .silent = {}};
-  }
-};
-
 class FindingTest : public InClusterTest {
  protected:
-  FindingTest() { inband_.set_finder(&finder_); }
   InBand::Outcome ask(const agent::Resolve& what) {
     now_ns_ += kNsPerMs;
     return handle(message("a/b/c/1", what.SerializeAsString(), {.type = MessageType::kResolve}));
@@ -177,7 +181,6 @@ class FindingTest : public InClusterTest {
     EXPECT_TRUE(outcome.search) << "other routers must be asked";
     return outcome.search ? reply(inband_.complete(outcome, found)) : agent::ResolveReply{};
   }
-  OneOtherAgent finder_;
   agent::Resolve what_;
 };
 
@@ -355,8 +358,7 @@ TEST_F(InClusterTest, AStandbyMovesHereLikeAnyOtherAgent) {
   EXPECT_FALSE(handle(request("10.0.0.1")).asks);
 }
 
-TEST_F(InClusterTest, WithoutAClusterThereIsNoStandby) {
-  inband_.set_other_routers(nullptr);
+TEST_F(WithoutClusterTest, ThereIsNoStandby) {
   const auto reply =
       parse<agent::RegisterReply>(handle(request("10.0.0.1", true)), MessageType::kRegisterReply);
   EXPECT_EQ(reply.status(), agent::OK);

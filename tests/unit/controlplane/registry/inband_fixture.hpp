@@ -9,6 +9,7 @@
 #include "sluice/agent/auth.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
+#include "tests/unit/controlplane/registry/wired_inband.hpp"
 
 namespace sluice::controlplane {
 
@@ -55,7 +56,7 @@ class InBandTest : public ::testing::Test {
     const std::string payload = proof.SerializeAsString();
     envelope.payload_length.set(static_cast<std::uint16_t>(payload.size()));
     std::vector<std::uint8_t> bytes(kEnvelopeBytes + payload.size());
-    store(bytes.data(), envelope);
+    sluice::store(bytes.data(), envelope);
     std::copy(payload.begin(), payload.end(), bytes.begin() + kEnvelopeBytes);
     return bytes;
   }
@@ -97,8 +98,8 @@ class InBandTest : public ::testing::Test {
   std::uint64_t now_ns_ = 5'000 * kNsPerSecond;
   Tenants tenants_;
   Registry registry_{SipKey{3, 4}};
-  InBand inband_{registry_, tenants_, SipKey{5, 6},
-                 InBandOptions{.router_id = router_, .router_name = "test"}};
+  WiredInBand wired_{registry_, tenants_, {.router_id = router_, .router_name = "test"}};
+  InBand& inband_ = wired_.inband;
 };
 
 }  // namespace sluice::controlplane

@@ -150,8 +150,9 @@ TEST_F(InBandTest, ResolvesNamesIdsAndCapabilities) {
   ASSERT_EQ(enroll("a/b/c/1", {}, {"echo"}).status(), agent::OK);
   ASSERT_EQ(enroll("a/b/c/2", {.tenant = 2, .from = "10.0.0.2:7602"}, {"echo"}).status(),
             agent::OK);
-  inband_.set_availability(
-      [&](std::uint32_t slot) { return registry_.agents().at(slot).name_view() == "a/b/c/1"; });
+  wired_.is_available = [&](std::uint32_t slot) {
+    return registry_.agents().at(slot).name_view() == "a/b/c/1";
+  };
   agent::Resolve what;
   what.set_capability("echo");
   auto reply = resolve("a/b/c/1", what);
@@ -172,28 +173,11 @@ TEST_F(InBandTest, ResolvesNamesIdsAndCapabilities) {
   EXPECT_EQ(resolve("a/b/c/1", what).status(), agent::BAD_REQUEST);
 }
 
-struct FakeAddresses final : AddressLeases {
-  Result<std::uint32_t> lease(const Expression& expression, std::uint16_t tenant,
-                              std::uint64_t) override {
-    if (full) return fail(ErrorCode::kExhausted, "too many addresses");
-    leased = expression.text() + " " + std::to_string(tenant);
-    return 300u;
-  }
-  void for_each_agent(const Id&, std::span<const std::uint16_t>,
-                      const std::function<bool(std::uint32_t slot)>& visit) const override {
-    visit(0);
-  }
-  bool full = false;
-  std::string leased;
-};
-
 TEST_F(InBandTest, AnExpressionGetsAnAddressForAWhile) {
   ASSERT_EQ(enroll("a/b/c/1", {}, {"echo", "gpu"}).status(), agent::OK);
   agent::Resolve what;
   what.set_capability("gpu and echo");
-  EXPECT_EQ(resolve("a/b/c/1", what).status(), agent::BAD_REQUEST) << "nobody manages addresses";
-  FakeAddresses addresses;
-  inband_.set_addresses(&addresses);
+  FakeAddresses& addresses = wired_.addresses;
   auto reply = resolve("a/b/c/1", what);
   EXPECT_EQ(reply.status(), agent::OK) << reply.message();
   EXPECT_EQ(addresses.leased, "echo and gpu 1");
@@ -271,18 +255,16 @@ TEST_F(InBandTest, SurvivesAnyBytes) {
 }
 
 TEST_F(InBandTest, LimitsOneSenderOnly) {
-  Registry registry(SipKey{1, 1});
-  InBand inband(registry, tenants_, SipKey{5, 6},
-                InBandOptions{.router_id = router_, .router_name = "t", .requests_per_second = 10});
+  inband_.set_request_limit(10);
   agent::Register body;
   body.set_name("a/b/c/1");
   const auto bytes = message("a/b/c/1", body.SerializeAsString(), {});
   for (int i = 0; i < 100; ++i)
-    inband.handle(*parse_endpoint("10.0.0.2:1"), bytes, now());
-  EXPECT_EQ(inband.counters().rate_limited, 90u);
-  EXPECT_FALSE(inband.handle(*parse_endpoint("10.0.0.3:1"), bytes, now()).reply.empty());
+    inband_.handle(*parse_endpoint("10.0.0.2:1"), bytes, now());
+  EXPECT_EQ(inband_.counters().rate_limited, 90u);
+  EXPECT_FALSE(inband_.handle(*parse_endpoint("10.0.0.3:1"), bytes, now()).reply.empty());
   now_ns_ += kNsPerSecond / 10;
-  EXPECT_FALSE(inband.handle(*parse_endpoint("10.0.0.2:1"), bytes, now()).reply.empty());
+  EXPECT_FALSE(inband_.handle(*parse_endpoint("10.0.0.2:1"), bytes, now()).reply.empty());
 }
 
 TEST_F(InBandTest, TheLimitOfASenderCanChange) {

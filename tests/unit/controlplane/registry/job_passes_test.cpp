@@ -65,7 +65,7 @@ class JobPassTest : public InBandTest {
     proof.set_instance(instance);
     const std::string payload = proof.SerializeAsString();
     envelope.payload_length.set(static_cast<std::uint16_t>(payload.size()));
-    store(bytes.data(), envelope);
+    sluice::store(bytes.data(), envelope);
     bytes.insert(bytes.end(), payload.begin(), payload.end());
     return inband_.handle(parse_endpoint("10.0.0.2:7601").value(), bytes, now());
   }

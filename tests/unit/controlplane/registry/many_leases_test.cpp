@@ -20,7 +20,7 @@ class ManyLeases : public testing::Test {
   }
   static Id id(std::uint32_t number) {
     Id made{{1}};
-    store(made.bytes.data() + 4, number);
+    sluice::store(made.bytes.data() + 4, number);
     return made;
   }
   static Endpoint endpoint(std::uint32_t number) {

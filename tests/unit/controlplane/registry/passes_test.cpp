@@ -69,7 +69,7 @@ class Passes : public InBandTest {
     proof.set_instance(how.instance);
     const std::string payload = proof.SerializeAsString();
     envelope.payload_length.set(static_cast<std::uint16_t>(payload.size()));
-    store(bytes.data(), envelope);
+    sluice::store(bytes.data(), envelope);
     bytes.insert(bytes.end(), payload.begin(), payload.end());
     const auto outcome = inband_.handle(*parse_endpoint("10.0.0.2:7601"), bytes, now());
     if (how.type == MessageType::kResolve) {
@@ -107,7 +107,7 @@ class Passes : public InBandTest {
   }
   void add_lease(std::uint32_t number, const Credential& credential) {
     Id id;
-    store(id.bytes.data(), number + 1);
+    sluice::store(id.bytes.data(), number + 1);
     Endpoint endpoint = *parse_endpoint("10.0.0.3:1");
     endpoint.port = static_cast<std::uint16_t>(number + 1);
     ASSERT_TRUE(registry_.leases.register_agent(

@@ -15,7 +15,7 @@
 namespace sluice::controlplane::renewals_test {
 namespace {
 
-constexpr SipKey kTicketKey{7, 8};
+constexpr SipKey kTicketKey = WiredInBand::kTicketKey;
 constexpr std::uint32_t kMarks = link::kFairlyMetered | link::kGuardedPort;
 
 std::string name_of(unsigned number) {
@@ -35,7 +35,12 @@ link::Beat beat_of(unsigned number, std::uint16_t tenant = 1) {
 
 class ShortHeartbeats : public InBandTest {
  protected:
-  ShortHeartbeats() { inband_.set_renewals(&renewals_); }
+  ShortHeartbeats() {
+    wired_.on_answer = [this](const link::Beat&, const Envelope& answer) {
+      EXPECT_EQ(read_heartbeat_reply(answer).state, HeartbeatState::kRegister);
+      told_.push_back(answer.destination);
+    };
+  }
 
   agent::RegisterReply join(unsigned number, std::uint16_t tenant = 1, std::uint32_t marks = kMarks,
                             std::uint16_t knows = kKnowsHeartbeats) {
@@ -44,7 +49,7 @@ class ShortHeartbeats : public InBandTest {
     body.set_lease_s(lease_s_);
     now_ns_ += kNsPerMs;
     auto bytes = message(name_of(number), body.SerializeAsString(), {.tenant = tenant});
-    store(&bytes[offsetof(Envelope, message_type)], Big16(knows));
+    sluice::store(&bytes[offsetof(Envelope, message_type)], Big16(knows));
     return parse<agent::RegisterReply>(
         inband_.handle(endpoint_of(number), bytes, now(), {}, std::nullopt, marks),
         MessageType::kRegisterReply);
@@ -63,18 +68,9 @@ class ShortHeartbeats : public InBandTest {
   }
 
   std::uint32_t lease_s_ = 0;  // that join() asks for
-  std::optional<std::uint16_t> digest_;
+  std::optional<std::uint16_t>& digest_ = wired_.selectors_digest;
   std::vector<Id> told_;
-  Renewals renewals_{registry_,
-                     {.router = router_,
-                      .ticket_key = kTicketKey,
-                      .selectors = [this](const Id&) { return digest_; },
-                      .answer =
-                          [this](const link::Beat&, const Envelope& answer) {
-                            EXPECT_EQ(read_heartbeat_reply(answer).state,
-                                      HeartbeatState::kRegister);
-                            told_.push_back(answer.destination);
-                          }}};
+  Renewals& renewals_ = wired_.renewals;
 };
 
 TEST_F(ShortHeartbeats, OnlyThoseWhoCanUseATicketGetOne) {

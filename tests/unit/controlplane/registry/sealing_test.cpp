@@ -27,7 +27,7 @@ std::string text_of(std::span<const std::uint8_t> bytes) {
 class Sealing : public InBandTest {
  protected:
   Sealing() {
-    inband_.set_renewals(&renewals_);
+    wired_.on_answer = [this](const link::Beat&, const Envelope&) { was_told_ = true; };
     tenants_[2].token_key = kOtherKey;
     claims_ = {.tenant = 1,
                .service = "acme/prod/web",
@@ -61,7 +61,7 @@ class Sealing : public InBandTest {
     proof.set_instance(std::string(1, instance));
     const std::string payload = proof.SerializeAsString();
     envelope.payload_length.set(static_cast<std::uint16_t>(payload.size()));
-    store(bytes.data(), envelope);
+    sluice::store(bytes.data(), envelope);
     bytes.insert(bytes.end(), payload.begin(), payload.end());
     return inband_.handle(endpoint_of(instance), bytes, now(), {}, std::nullopt,
                           link::kFairlyMetered | link::kGuardedPort);
@@ -133,11 +133,7 @@ class Sealing : public InBandTest {
   agent::PassClaims claims_;
   std::string mac_;  // of the last request
   bool was_told_ = false;
-  Renewals renewals_{registry_,
-                     {.router = router_,
-                      .ticket_key = {7, 8},
-                      .selectors = [](const Id&) { return std::nullopt; },
-                      .answer = [this](const link::Beat&, const Envelope&) { was_told_ = true; }}};
+  Renewals& renewals_ = wired_.renewals;
 };
 
 TEST_F(Sealing, AVoucherIsSignedOnceAnHourForAllInstances) {

@@ -114,7 +114,7 @@ TEST(MemoriesOfRequests, OneTenantDoesNotPushOutThoseOfAnother) {
   early.add(quiet, 1, far_ns, kRealtime);
   Id noisy;
   for (std::uint32_t i = 0; i <= EarlyRequests::kMost; ++i) {
-    store(noisy.bytes.data(), i);
+    sluice::store(noisy.bytes.data(), i);
     early.add(noisy, 2, kRealtime + 60 * kNsPerSecond + i, kRealtime);
     moves.note(noisy, kNsPerSecond, 2);
   }

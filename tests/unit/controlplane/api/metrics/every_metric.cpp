@@ -19,6 +19,7 @@
 #include "controlplane/routing/host/kernel.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
+#include "tests/unit/controlplane/registry/wired_inband.hpp"
 
 namespace sluice::controlplane {
 namespace {
@@ -86,7 +87,7 @@ class MeasuredControlPlane {
     return collect_metrics({.registry = registry_,
                             .forwarding = forwarding_,
                             .next_hops = next_hops_,
-                            .inband = inband_,
+                            .inband = wired_.inband,
                             .link = link_,
                             .programmer = programmer_,
                             .ports = {},
@@ -127,11 +128,11 @@ class MeasuredControlPlane {
   NextHopTable next_hops_{programmer_, host_, registry_.contacts, {}};
   Peers peers_{next_hops_, programmer_.router()};
   Forwarding forwarding_{registry_.agents(), next_hops_, peers_, programmer_};
-  InBand inband_{registry_, tenants_, SipKey{1, 2}, InBandOptions{}};
+  WiredInBand wired_{registry_, tenants_};
   Link link_{io_, "/nonexistent", programmer_};
   ScanningLink rule_link_;
   RuleManager rules_{registry_.agents(), programmer_.router(), rule_link_};
-  Selectors selectors_{registry_, tenants_, SipKey{1, 2}, write_nowhere, {}, run_at_once};
+  Selectors& selectors_ = wired_.selectors;
   DeadLetters dead_letters_{write_nowhere, run_at_once};
   replication::ClusterParts cluster_;
 };

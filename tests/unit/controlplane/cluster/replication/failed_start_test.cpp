@@ -4,6 +4,7 @@
 #include <asio/ip/tcp.hpp>
 
 #include "controlplane/cluster/replication/replication.hpp"
+#include "tests/unit/controlplane/cluster/replication/scripted_answers.hpp"
 #include "tests/unit/controlplane/routing/tables/forwarding_fixture.hpp"
 
 namespace sluice::replication {
@@ -17,7 +18,9 @@ TEST_F(FailedStartTest, LeavesNothingBehind) {
   ReplicationOptions options;
   options.streams.bind = {controlplane::ip("127.0.0.1"), other.local_endpoint().port()};
   options.streams.encryption = false;
-  const auto started = Replication::start(io, registry_, hops_, programmer_, std::move(options));
+  ScriptedAnswers answers;
+  const auto started =
+      Replication::start(io, registry_, hops_, programmer_, answers, std::move(options));
   ASSERT_FALSE(started);
   EXPECT_NE(started.error().message().find("cannot listen"), std::string::npos);
   add("a/b/c/d", "10.0.0.7:7700");

@@ -8,6 +8,7 @@
 
 #include "controlplane/cluster/replication/replication.hpp"
 #include "sluice/base/names.hpp"
+#include "tests/unit/controlplane/cluster/replication/scripted_answers.hpp"
 #include "tests/unit/controlplane/routing/tables/forwarding_fixture.hpp"
 
 namespace sluice::replication::silent_routers_test {
@@ -33,7 +34,9 @@ TEST_F(RestartedRouterTest, ReportsOthersUntilTheyAreRemovedOrExpire) {
   options.streams.encryption = false;
   const std::uint64_t later_ns = monotonic_ns() + kKeepFailedNs;
   options.remembered = {{"dead", later_ns}, {"expired", 1}, {"removed", later_ns}};
-  const auto started = Replication::start(io, registry_, hops_, programmer_, std::move(options));
+  ScriptedAnswers answers;
+  const auto started =
+      Replication::start(io, registry_, hops_, programmer_, answers, std::move(options));
   ASSERT_TRUE(started);
   Replication& router = **started;
   EXPECT_EQ(search(router.finder()).silent, (Names{"dead", "removed"}));
@@ -58,7 +61,7 @@ TEST_F(RestartedRouterTest, ReportsOthersUntilTheyAreRemovedOrExpire) {
 class SilentRoutersTest : public ::testing::Test {
  protected:
   SilentRoutersTest() {
-    theirs_.set_select([this](const auto&) { return selected_; });
+    answers_.on_select = [this](const auto&) { return selected_; };
   }
   static KnownRouter absent(const char* name, std::uint32_t number) {
     return {.id = id_of_name(name), .name = name, .number = number, .may_have_more = true};
@@ -71,8 +74,10 @@ class SilentRoutersTest : public ::testing::Test {
       {.id = id_of_name("b"), .name = "b", .number = 0, .connected = true, .agents = 1}};
   std::vector<KnownRouter> known_there_;
   Find question_;
+  ScriptedAnswers answers_;
   Finder ours_{{.registry = registry_,
                 .claims = claims_,
+                .answers = answers_,
                 .send =
                     [this](std::uint32_t, const Frame& frame) {
                       question_ = frame.find();
@@ -87,6 +92,7 @@ class SilentRoutersTest : public ::testing::Test {
                     }}};
   Finder theirs_{{.registry = registry_,
                   .claims = claims_,
+                  .answers = answers_,
                   .send =
                       [this](std::uint32_t, const Frame& frame) {
                         ours_.receive(0, frame.found());

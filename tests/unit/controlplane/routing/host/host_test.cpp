@@ -376,6 +376,17 @@ TEST_F(HostTest, ARefusedAddressIsLoggedOnceAndSetWhenTheKernelTakesIt) {
   EXPECT_EQ(kernel_.added.back().second, six);
 }
 
+TEST_F(HostTest, AnInterfaceMayDisappearWithoutAWarningWhilePortsChange) {
+  int warnings = 0;
+  for (const bool are_changing : {false, true}) {
+    Host host(kernel_, {{"sl-one", {{own_, 24}}}}, [&] { return are_changing; });
+    host.interface_seen({5, "sl-one", true});
+    host.on_log([&](const std::string&, bool warn) { warnings += warn ? 1 : 0; });
+    host.interface_gone(5);
+    EXPECT_EQ(warnings, 1) << "only the first one warns";
+  }
+}
+
 TEST_F(HostTest, AnotherMachineWithAnAddressOfTheRouterIsLoggedOnce) {
   start();
   host_.interface_seen({5, "sl-one", true, true, {2, 0, 0, 0, 0, 1}});

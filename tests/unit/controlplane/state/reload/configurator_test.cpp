@@ -11,6 +11,7 @@
 #include "controlplane/routing/tables/forwarding.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/traits.hpp"
+#include "tests/unit/controlplane/registry/wired_inband.hpp"
 
 namespace sluice::controlplane {
 namespace {
@@ -66,7 +67,8 @@ class ConfiguratorTest : public ::testing::Test {
   NextHopTable next_hops_{programmer_, host_, registry_.contacts, {5, 0}};
   Peers peers_{next_hops_, programmer_.router()};
   Forwarding forwarding_{registry_.agents(), next_hops_, peers_, programmer_};
-  InBand inband_{registry_, tenants_, SipKey{1, 2}, InBandOptions{}};
+  WiredInBand wired_{registry_, tenants_};
+  InBand& inband_ = wired_.inband;
   const Journal::Post post_ = [](const std::function<void()>&) {};
   const Journal::Clock clock_ = [] { return Time{}; };
   Journal journal_{registry_, peers_, {}, post_, clock_};

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "sluice/base/names.hpp"
+#include "tests/unit/controlplane/cluster/replication/scripted_answers.hpp"
 
 namespace sluice::replication::finder_test {
 namespace {
@@ -25,7 +26,6 @@ class FinderTest : public ::testing::Test {
   FinderTest() {
     for (const char* name : {"router/other", "router/silent"})
       claims_.add_origin(id_of_name(name));
-    theirs_.set_availability([](std::uint32_t) { return true; });
   }
 
   void add(const std::string& name, std::uint16_t tenant, std::vector<std::string> capabilities) {
@@ -63,13 +63,17 @@ class FinderTest : public ::testing::Test {
   controlplane::Registry registry_{kKey};  // of the other router
   controlplane::Registry none_{kKey};
   ClaimTable claims_{kKey, 1000};
+  ScriptedAnswers answers_;
+  bool knows_calls_ = true;  // If this is false, the other router ignores such questions.
   Finder ours_{{.registry = none_,
                 .claims = claims_,
+                .answers = answers_,
                 .send =
                     [this](std::uint32_t router, const Frame& frame) {
                       EXPECT_TRUE(check(frame.find()));
                       questions_ += 1;
                       if (router == kOther) pending_ = frame.find();
+                      if (pending_ && !knows_calls_) pending_->clear_calls();
                       return true;
                     },
                 .routers = [this](std::uint32_t only) { return routers(only); },
@@ -79,6 +83,7 @@ class FinderTest : public ::testing::Test {
                     }}};
   Finder theirs_{{.registry = registry_,
                   .claims = claims_,
+                  .answers = answers_,
                   .send =
                       [this](std::uint32_t, const Frame& frame) {
                         EXPECT_TRUE(check(frame.found()));
@@ -151,7 +156,7 @@ TEST_F(FinderTest, AgentsWithASelectorComeInPages) {
   for (int i = 0; i < 5; ++i)
     add("a/b/c/" + std::to_string(i), 1, {});
   const Id selector = id_of_name("customer=4711");
-  theirs_.set_select([&](const controlplane::SoughtSelectors& sought) {
+  answers_.on_select = [&](const controlplane::SoughtSelectors& sought) {
     EXPECT_EQ(sought.selectors, std::vector<Id>{selector});
     EXPECT_EQ(sought.tenants, std::vector<std::uint16_t>{1});
     controlplane::SelectedAgents selected;
@@ -160,7 +165,7 @@ TEST_F(FinderTest, AgentsWithASelectorComeInPages) {
       selected.agents.push_back(slot);
     if (slot < 5) selected.next = {.tenant = 1, .owner = slot};
     return selected;
-  });
+  };
   controlplane::SoughtSelectors sought{.selectors = {selector}, .tenants = {1}, .most = 2};
   std::vector<std::string> names;
   std::vector<std::string> silent;
@@ -187,12 +192,12 @@ TEST_F(FinderTest, AgentsWithASelectorComeInPages) {
 
 TEST_F(FinderTest, AStandInWithASelectorIsListedAsItsAgent) {
   add("a/b/c/1.stand-in-0123456789abcdef", 1, {});
-  theirs_.set_select([](const controlplane::SoughtSelectors& /*sought*/) {
+  answers_.on_select = [](const controlplane::SoughtSelectors& /*sought*/) {
     controlplane::SelectedAgents selected;
     selected.agents.push_back(0);
     selected.matches.emplace_back();
     return selected;
-  });
+  };
   controlplane::FoundSelectors found;
   ours_.find_selectors({.selectors = {id_of_name("a=1")}, .tenants = {1}, .most = 2},
                        [&](auto answer) { found = std::move(answer); });
@@ -202,12 +207,12 @@ TEST_F(FinderTest, AStandInWithASelectorIsListedAsItsAgent) {
 }
 
 TEST_F(FinderTest, RecordsOfAMessageComeFromAllRouters) {
-  theirs_.set_traces([](const Id& source, std::uint32_t sequence) {
+  answers_.on_traces = [](const Id& source, std::uint32_t sequence) {
     const bool is_known = source == id_of_name("a/b/c/1") && sequence == 7;
     return OwnTraces{
         .records = is_known ? std::vector<std::string>{"record"} : std::vector<std::string>{},
         .possible = sequence != 9};
-  });
+  };
   const auto find = [&](std::uint32_t sequence) {
     FoundTraces found;
     ours_.find_traces({.source = id_of_name("a/b/c/1"), .sequence = sequence},
@@ -231,10 +236,12 @@ TEST_F(FinderTest, CallsComeFromAllRoutersThatKnowTheQuestion) {
     ours_.tick(monotonic_ns() + sought.patience_ns);
     return found.value_or(FoundCalls{});
   };
+  knows_calls_ = false;
   const FoundCalls old = find({.question = "q", .without = {}, .patience_ns = 1});
   EXPECT_EQ(old.unable, (std::vector<std::string>{"other"}));
   EXPECT_EQ(old.silent, (std::vector<std::string>{"silent"}));
-  theirs_.set_calls([](const std::string& question) { return question.substr(1); });
+  knows_calls_ = true;
+  answers_.on_calls = [](const std::string& question) { return question.substr(1); };
   for (const std::string question : {"q", "qa"}) {
     const FoundCalls found = find({.question = question, .without = {"silent"}});
     ASSERT_EQ(found.answers.size(), 1U);
