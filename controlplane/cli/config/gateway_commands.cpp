@@ -10,6 +10,7 @@
 #include <chrono>
 #include <filesystem>
 #include <functional>
+#include <ranges>
 
 #include "config/change/gateway_edit.hpp"
 #include "config/change/gateway_grants.hpp"
@@ -54,6 +55,15 @@ Status replace(const std::string& path, const std::string& text) {
   return fail(ErrorCode::kUnavailable, "cannot make " + path + " readable for the gateway");
 }
 
+// A template or a pipeline that has failed leaves such a text.
+bool has_no_content(std::string_view text) {
+  return std::ranges::all_of(std::views::split(text, '\n'), [](const auto& range) {
+    std::string_view line(range.begin(), range.end());
+    line = line.substr(0, line.find('#'));
+    return line.find_first_not_of(" \t\r-.") == std::string_view::npos;
+  });
+}
+
 using NewText =
     std::function<Result<std::string>(const std::string& present, const std::string& path)>;
 
@@ -92,7 +102,8 @@ Outcome change_text(Context& c, const NewText& new_text) {
         .member("changed", *next != *text)
         .member("dry_run", is_dry_run);
     write_json(effects, json);
-    c.print(json.member("needs_restart", !is_live).end_object().take());
+    json.member("needs_restart", !is_live).member("needs_reload", is_live && *next != *text);
+    c.print(json.end_object().take());
   } else if (*next == *text) {
     c.print(c.args.has("idempotent") ? "nothing changed\n" : "nothing to change\n");
   } else if (is_dry_run) {
@@ -232,6 +243,11 @@ Outcome gateway_apply(Context& c) {
   const std::string given = c.args.text("FILE");
   const auto text = read_text(given, gateway_file::kMaxBytes);
   if (!text) return fail(text.error().code(), text.error().message(), ErrorSource::kConfig);
+  if (gateway_file::has_no_content(*text)) {
+    return fail(ErrorCode::kInvalidArgument,
+                "the new file is empty; to reset every setting, apply `gateway: {}`",
+                ErrorSource::kConfig);
+  }
   return gateway_file::change_text(
       c, [&](const std::string& /*present*/, const std::string& path) -> Result<std::string> {
         const auto valid = config::parse_gateway(*text, path);

@@ -160,6 +160,15 @@ TEST_F(Apply, TheGatewayAcceptsTheOptionForEveryEdit) {
   }
 }
 
+TEST_F(Apply, AnEmptyFileDoesNotResetTheGateway) {
+  good({"gateway", "set", "limits.agents", "7"});
+  EXPECT_EQ(json({"gateway", "set", "limits.agents", "8"})["needs_reload"], true);
+  for (const char* text : {"", "\r\n", "---\n# generated\n"})
+    EXPECT_TRUE(run({"gateway", "apply", write("new/g.yaml", text)}).err.contains("is empty"));
+  EXPECT_EQ(good({"gateway", "show", "limits.agents"}), "8\n");
+  EXPECT_EQ(json({"gateway", "apply", write("new/g.yaml", "gateway: {}\n")})["changed"], true);
+}
+
 TEST_F(Apply, RelativePathsStartBesideALink) {
   std::filesystem::rename(folder_ + "/sluice.yaml", folder_ + "/new/target.yaml");
   std::filesystem::create_symlink("new/target.yaml", folder_ + "/sluice.yaml");
