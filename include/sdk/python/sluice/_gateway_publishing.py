@@ -6,6 +6,7 @@ from __future__ import annotations
 import collections
 import functools
 import json
+import threading
 from collections.abc import Callable
 from typing import Any
 
@@ -37,6 +38,7 @@ class Publishing(Asking):
         self._final_flush_after = 0  # The latest final flush follows this batch.
         self._has_failures = False  # The gateway has reported failed deliveries, which it may still be attempting.
         self._unconfirmed = 0
+        self._last_flush = threading.Lock()
 
     def affected(self, record: bytes, timeout: float | None) -> Recipients:
         call = self._selector_call({"mode": "affected"}, AWAITED | REPEATABLE, timeout)
@@ -80,6 +82,14 @@ class Publishing(Asking):
         return bool(self._queued or self._batches or self._unsettled or self._settled_failures)
 
     def _flush_before_close(self, seconds: float) -> None:
+        """If another thread is already closing the agent, this only waits for that thread's flush."""
+        if self._last_flush.acquire(timeout=seconds):
+            try:
+                self._flush_and_warn(seconds)
+            finally:
+                self._last_flush.release()
+
+    def _flush_and_warn(self, seconds: float) -> None:
         if self._is_closed or not (self._has_open_records() or self._unconfirmed):
             return
         try:

@@ -8,9 +8,10 @@ import sys
 from python_peer import PASS
 
 import sluice
-from sluice import _connector
+from sluice import _connector, _gateway
 
 _connector._STAY_S, _connector._OFFER_S = 0, 600
+_gateway._ABORT_S = 600
 
 
 def report(text):
