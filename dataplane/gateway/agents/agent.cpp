@@ -7,6 +7,7 @@
 #include "sdk/core/engine/common/replica_tag.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/base/stand_in.hpp"
 
 namespace sluice::gateway {
 namespace {
@@ -77,10 +78,11 @@ ClientAgent::ClientAgent(std::shared_ptr<Account> account, std::uint16_t port,
       until_ns_(now_ns() + kOpeningNs),
       timer_(pool_.clock(), [this] { touch(); }) {
   engine().options().may_move = is_own_;
-  if (const std::string& name = session().identity().name; !options.stands_in_for.empty()) {
-    engine().options().replica_tag =
-        agentlib::tag_of(id_of_name(name.substr(0, name.rfind('/') + 1) + options.stands_in_for));
-  }
+  const std::string& name = session().identity().name;
+  const Id replica = options.stands_in_for.empty()
+                         ? replica_id(id_, name)
+                         : id_of_name(name.substr(0, name.rfind('/') + 1) + options.stands_in_for);
+  if (replica != id_) engine().options().replica_tag = agentlib::tag_of(replica);
   if (!options.takes_over) return;
   session().announce_arrival();
   engine().options().broadcasts_from_ns = now_ns();

@@ -391,6 +391,16 @@ TEST_F(GatewayMove, OnlyAFinalFlushEndsBackgroundDeliveries) {
   }
 }
 
+TEST_F(GatewayMove, AStandInGetsNoMessageOfItsOwnClient) {
+  connect(R"(,"stands_in_for":"a/b/c/own")");
+  Client own(world_);
+  own.hello(pass_of(1), R"(,"instance":"own","revision":2)");
+  own.say(kCall, 3, R"({"to":"@web/a","mode":"send"})", "x");
+  wait(3000);
+  EXPECT_EQ(arrivals(), "");
+  EXPECT_THAT(own.got.back().json, HasSubstr("never receives its own"));
+}
+
 TEST_F(GatewayMove, AStandInHandsOverItsBacklog) {
   connect(R"(,"stands_in_for":"a/b/c/7")");
   send("ab", "send", "@web/a");
