@@ -87,6 +87,7 @@ struct Fleet::Node final : replication::ReplicaEvents, replication::ClaimObserve
   std::uint32_t index = 0;
   bool joined = false;
   std::uint64_t epoch = 0;
+  std::int64_t clock_ahead_ns = 0;
   std::unique_ptr<Directory> directory;
   std::unique_ptr<OwnLog> log;
   std::unique_ptr<ClaimTable> table;
@@ -130,8 +131,25 @@ const ClaimTable& Fleet::table(std::uint32_t router) const {
   return *nodes_[router]->table;
 }
 
-Time Fleet::time() const {
-  return {kStartNs + now_ns(), kStartRealNs + now_ns()};
+Time Fleet::time(std::uint32_t router) const {
+  const auto ahead_ns = static_cast<std::uint64_t>(nodes_[router]->clock_ahead_ns);
+  return {kStartNs + now_ns(), kStartRealNs + now_ns() + ahead_ns};
+}
+
+void Fleet::set_clock(std::uint32_t router, std::int64_t ahead_ns) {
+  nodes_[router]->clock_ahead_ns = ahead_ns;
+}
+
+void Fleet::narrow(std::uint32_t from, std::uint32_t to, double bits_per_s) {
+  for (Stream& stream : streams_) {
+    for (Pipe& pipe : stream.pipes)
+      if (pipe.from == from && pipe.to == to) pipe.bits_per_s = bits_per_s;
+  }
+}
+
+void Fleet::act(std::uint32_t router, const std::function<void(Replica&, Time)>& action) {
+  action(*nodes_[router]->replica, time(router));
+  settle(*nodes_[router]);
 }
 
 void Fleet::set(std::uint64_t ns, Happening what, std::uint32_t node, std::uint32_t payload) {
@@ -235,7 +253,7 @@ void Fleet::restart(std::uint32_t router, bool with_agents) {
 }
 
 void Fleet::add(std::uint32_t router, const Id& agent, bool standby) {
-  const auto since_s = static_cast<std::uint32_t>(time().realtime_ns / kNsPerSecond);
+  const auto since_s = static_cast<std::uint32_t>(time(router).realtime_ns / kNsPerSecond);
   if (claim(*nodes_[router]->directory, agent, since_s, standby)) settle(*nodes_[router]);
 }
 
@@ -337,14 +355,19 @@ void Fleet::work(Node& node) {
 
 void Fleet::read(Node& node, std::uint32_t number) {
   Pipe& pipe = pipe_at(number);
-  const FrameBytes frame = std::move(pipe.sent.front());
+  FrameBytes frame = std::move(pipe.sent.front());
   pipe.sent.pop_front();
   if (pipe.bytes >= kWindow) {
     set(now_ns(), Happening::kReply, streams_[number / 2].life, number);
   }
   pipe.bytes -= frame->size();
+  if (on_frame) {
+    replication::Frame decoded = *replication::decode(*frame);
+    on_frame(pipe.from, pipe.to, decoded);
+    frame = replication::encoded(decoded);
+  }
   const Stopwatch watch(config_.cost.measured);
-  const auto status = node.replica->receive(pipe.peer_at_to, *frame, time());
+  const auto status = node.replica->receive(pipe.peer_at_to, *frame, time(node.index));
   const std::uint64_t took_ns = config_.cost.receive_ns + watch.ns();
   node.busy_ns = std::max(node.busy_ns, now_ns()) + took_ns;
   node.worked_ns += took_ns;
@@ -359,7 +382,7 @@ void Fleet::read(Node& node, std::uint32_t number) {
 void Fleet::wake(Node& node) {
   if (node.wake_ns > now_ns()) return;  // another one is set
   node.wake_ns = UINT64_MAX;
-  node.replica->on_timer(time());
+  node.replica->on_timer(time(node.index));
   node.remember_version();
   settle(node);
 }
@@ -377,12 +400,18 @@ void Fleet::pump(std::uint32_t number) {
   Pipe& pipe = pipe_at(number);
   while (streams_[number / 2].up && pipe.bytes < kWindow) {
     const Stopwatch watch(config_.cost.measured);
-    FrameBytes frame = nodes_[pipe.from]->replica->next(pipe.peer_at_from, time());
+    FrameBytes frame = nodes_[pipe.from]->replica->next(pipe.peer_at_from, time(pipe.from));
     if (frame == nullptr) return;
     const std::uint64_t took_ns = watch.ns();
     nodes_[pipe.from]->worked_ns += took_ns + config_.cost.write_ns;
     pipe.last_ns = std::max(pipe.last_ns, arrival_ns(*nodes_[pipe.from], *nodes_[pipe.to],
                                                      frame->size() + kHeaders, took_ns));
+    if (pipe.bits_per_s > 0) {
+      const double bits = static_cast<double>(frame->size() + kHeaders) * 8;
+      pipe.busy_ns = std::max(pipe.busy_ns, now_ns()) +
+                     static_cast<std::uint64_t>(bits * 1e9 / pipe.bits_per_s);
+      pipe.last_ns = std::max(pipe.last_ns, pipe.busy_ns);
+    }
     set(pipe.last_ns, Happening::kPacket, streams_[number / 2].life, number);
     pipe.bytes += frame->size();
     pipe.sent.push_back(std::move(frame));

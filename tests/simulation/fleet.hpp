@@ -63,6 +63,12 @@ class Fleet {
   void add(std::uint32_t router, const Id& agent, bool standby = false);
   void remove(std::uint32_t router, const Id& agent);
   std::vector<Id> agents_of(std::uint32_t router) const;
+  // Limits one direction of the stream between two routers that have joined; 0 removes the limit.
+  void narrow(std::uint32_t from, std::uint32_t to, double bits_per_s);
+  void set_clock(std::uint32_t router, std::int64_t ahead_ns);
+  // Lets a router do something with its replica, such as pinging or sending a frame.
+  void act(std::uint32_t router,
+           const std::function<void(replication::Replica&, controlplane::Time)>& action);
   void at(std::uint64_t ns, std::function<void()> action);
   void run_for(std::uint64_t ns);
   // Returns the time until all replicas agree with everybody, or -1.
@@ -74,6 +80,8 @@ class Fleet {
   std::string check();
   // Called when a replica has a new leader for an agent.
   std::function<void(std::uint32_t replica, const Id& agent)> on_leader;
+  // Called with each frame before its receiver reads it. It may change the frame.
+  std::function<void(std::uint32_t from, std::uint32_t to, replication::Frame&)> on_frame;
 
   const replication::Replica& replica(std::uint32_t router) const;
   // Processor time of the router's control thread so far, with the assumed cost of its system
@@ -91,6 +99,8 @@ class Fleet {
     std::deque<replication::FrameBytes> sent;
     std::size_t bytes = 0;  // sent and not yet read
     std::uint64_t last_ns = 0;
+    double bits_per_s = 0;      // 0: only the routers' links limit it
+    std::uint64_t busy_ns = 0;  // until then bytes pass that limit
   };
   struct Stream {
     Pipe pipes[2];
@@ -114,7 +124,7 @@ class Fleet {
   void pump(std::uint32_t pipe);
   std::uint64_t arrival_ns(Node& from, Node& to, std::size_t bytes, std::uint64_t processor_ns);
   void set(std::uint64_t ns, Happening what, std::uint32_t node, std::uint32_t payload);
-  controlplane::Time time() const;
+  controlplane::Time time(std::uint32_t router) const;
   Pipe& pipe_at(std::uint32_t pipe) { return streams_[pipe / 2].pipes[pipe % 2]; }
   bool is_replica(std::uint32_t router) const { return router < config_.replicas; }
   std::string check_mirror(Node& node, std::uint32_t peer);

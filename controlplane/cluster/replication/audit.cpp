@@ -256,18 +256,32 @@ void Audit::check(const FleetRouterStatus& status) {
     add(FindingKind::kNoRoom, status,
         fmt::format("this router has no capacity for {} of its agents", status.missing));
   }
-  if (status.behind > 0 && status.behind_ns > kBehindNs) {
-    add(FindingKind::kBehind, status,
-        fmt::format("it has been behind for {} s, by {} batches of changes; the router or the "
-                    "connection to it is too slow",
-                    status.behind_ns / kNsPerSecond, status.behind));
-  }
+  check_lag(status);
   if (std::abs(status.clock_ahead_ns) > kClockNs) {
     add(FindingKind::kClock, status,
         fmt::format("its clock is {:.1f} s {} this router's; synchronise both clocks (NTP)",
                     static_cast<double>(std::abs(status.clock_ahead_ns)) * 1e-9,
                     status.clock_ahead_ns > 0 ? "ahead of" : "behind"));
   }
+}
+
+// A router that is slow itself also gets late replies, which must not be blamed on the other
+// router.
+void Audit::check_lag(const FleetRouterStatus& status) {
+  if (!status.router.up) return;
+  if (status.our_lag_ns > kBehindNs) {
+    add(FindingKind::kBehind, status,
+        fmt::format("this router has been receiving its changes late for {} s; this router or the "
+                    "connection from {} is too slow",
+                    status.our_lag_ns / kNsPerSecond, status.router.name));
+  }
+  if (status.behind_ns <= kBehindNs || (status.behind == 0 && status.our_lag_ns != 0)) return;
+  const std::uint64_t seconds = status.behind_ns / kNsPerSecond;
+  add(FindingKind::kBehind, status,
+      (status.behind == 0 ? fmt::format("it has been responding late for {} s", seconds)
+                          : fmt::format("it has been behind for {} s, by {} batches of changes",
+                                        seconds, status.behind)) +
+          "; the router or the connection to it is too slow");
 }
 
 void Audit::check_revocations(const FleetRouterStatus& status, std::uint64_t in_force) {

@@ -17,7 +17,7 @@ enum class FindingKind : std::uint8_t {
   kObstacle,     // agents or messages are not exchanged with a router
   kIncomplete,   // a router has not sent all its agents yet
   kNoRoom,       // this router has no room for all agents of another one
-  kBehind,       // a router reads too slowly
+  kBehind,       // a router, or the connection to it, is too slow
   kClock,        // the clocks of two routers differ
   kTenants,      // the tenants of two routers differ
   kTwoPlaces,    // two routers have the same agent
@@ -52,6 +52,7 @@ class Audit {
 
  private:
   void check(const FleetRouterStatus& status);
+  void check_lag(const FleetRouterStatus& status);
   void check_revocations(const FleetRouterStatus& status, std::uint64_t in_force);
   void check_flow_ports(const FleetRouterStatus& status);
   void check_tenants(const FleetRouterStatus& status);

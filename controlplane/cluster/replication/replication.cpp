@@ -357,6 +357,7 @@ void Replication::connected(const Id& id) {
   Peer& peer = peers_.at(id);
   peer.number = replica_.open(id);
   revocations_.open(peer.number);
+  finder_.reset(peer.number);
   patterns_.reset(peer.number);
   rosters_.reset(peer.number);
   peer.connected = true;
@@ -474,15 +475,16 @@ void Replication::send(Peer& peer) {
   for (int i = 0; i < kFramesPerTurn; ++i) {
     if (!peer.connected) return;
     FrameBytes frame = std::exchange(peer.unsent, nullptr);
+    const auto time = now();
+    const Replica::Peer& known = replica_.peer(peer.number);
     // A frame that is queued with send() precedes all claims.
-    if (frame == nullptr && is_greeted) {
+    if (frame == nullptr && is_greeted && known.has_room(time.monotonic_ns)) {
       auto ahead = patterns_.take_frame(peer.number);
-      const Replica::Peer& known = replica_.peer(peer.number);
       if (!ahead && known.knows_rosters_and_pings && (settled_ || !known.knew_us_without_rosters))
         ahead = rosters_.take_frame(peer.number);
       if (ahead) replica_.send(peer.number, *ahead);
     }
-    if (frame == nullptr) frame = replica_.next(peer.number, now());
+    if (frame == nullptr) frame = replica_.next(peer.number, time);
     if (frame == nullptr) return;
     if (streams_->send(peer.router.id, frame) == Sent::kFull) {
       peer.unsent = std::move(frame);
@@ -550,11 +552,8 @@ void Replication::on_timer() {
   const auto time = now();
   due_ns_ = UINT64_MAX;
   replica_.on_timer(time);
-  for (auto& [id, peer] : peers_) {
+  for (auto& [id, peer] : peers_)
     if (peer.retry_ns != 0 && time.monotonic_ns >= peer.retry_ns && peer.router.up) connect(peer);
-    const bool is_behind = peer.connected && replica_.peer(peer.number).follower.behind() > 0;
-    if (!is_behind) peer.level_ns = time.monotonic_ns;
-  }
   if (forget_lost(time.monotonic_ns)) asio::post(io_, [this] { on_timer(); });
   look_after_questions();
   arm();

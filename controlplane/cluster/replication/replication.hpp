@@ -160,7 +160,6 @@ class Replication final : public controlplane::OtherRouters,
     bool said_farewell = false;            // it announced its leave, so its agents are forgotten
     std::string error;                     // why the last connection ended
     std::uint64_t down_since_ns = 0;       // 0: it is up
-    std::uint64_t level_ns = 0;            // when it last had received all changes of this router
     std::uint64_t repaired = 0;            // corrected claims that were logged
     std::uint64_t repaired_at_ns = 0;
     std::shared_ptr<const Settings> settings;

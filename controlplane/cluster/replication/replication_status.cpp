@@ -89,8 +89,9 @@ FleetRouterStatus Replication::status_of(const Peer& peer) const {
     status.missing = known.mirror.missing();
     status.unused = known.mirror.unused();
     status.repaired = known.mirror.repaired();
-    status.behind = peer.connected ? known.follower.behind() : 0;
-    status.behind_ns = status.behind > 0 ? now_ns - peer.level_ns : 0;
+    status.behind = replica_.behind(peer.number, now_ns);
+    status.behind_ns = known.lag.ns(now_ns);
+    status.our_lag_ns = known.our_lag_ns;
     status.clock_ahead_ns = peer.connected ? known.clock.ns() : 0;
     const auto tenants = known.tenant_differences();
     const auto shown = tenants.first(std::min(tenants.size(), kMostTenantsShown));

@@ -36,13 +36,13 @@ void Replication::announce_round_trip(std::uint64_t now_ns) {
   reminders_.all();
 }
 
-// Pings the routers that have not answered a ping sent at or after `since_ns`.
+// Pings the routers that have not confirmed the changes up to `since_ns`.
 bool Replication::have_all_responded(std::uint64_t since_ns) {
   bool have_all = true;
   for (std::uint32_t number = 0; number < replica_.peers(); ++number) {
     const Replica::Peer& peer = replica_.peer(number);
     if (!peer.greeted || !peer.knows_rosters_and_pings || !router(number).up ||
-        peer.answered_ping_ns >= since_ns)
+        peer.level_ns >= since_ns)
       continue;
     replica_.ping(number, monotonic_ns());
     have_all = false;
@@ -50,19 +50,20 @@ bool Replication::have_all_responded(std::uint64_t since_ns) {
   return have_all;
 }
 
-// A router sends at most 100 pings per second, however large the cluster is.
+// A router sends at most 100 periodic pings per second, however large the cluster is.
 void Replication::measure_round_trip(std::uint64_t now_ns) {
   const bool is_due = now_ns >= next_ping_ns_;
   if (is_due) next_ping_ns_ = now_ns + std::max(kNsPerSecond / 2, 10 * kNsPerMs * replica_.peers());
   round_trip_ns_ = 0;
   for (std::uint32_t number = 0; number < replica_.peers(); ++number) {
     const Replica::Peer& peer = replica_.peer(number);
-    // The first transfer of agents would delay a ping.
-    if (peer.mirror.is_whole() && (is_due || peer.round_trip.ns() == 0))
+    // The first transfer of agents would delay the first measurements.
+    if (is_due || (peer.mirror.is_whole() && peer.round_trip.ns() == 0))
       replica_.ping(number, now_ns);
-    if (peer.open) round_trip_ns_ = std::max(round_trip_ns_, peer.round_trip.ns());
+    if (peer.open) round_trip_ns_ = std::max(round_trip_ns_, peer.distance_ns);
+    finder_.set_round_trip(number, peer.expected_round_trip_ns());
+    handover_.set_round_trip(number, peer.expected_round_trip_ns());
   }
-  finder_.set_round_trip(round_trip_ns_);
   handover_.set_round_trip(round_trip_ns_);
 }
 

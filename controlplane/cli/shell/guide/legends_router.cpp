@@ -131,7 +131,7 @@ constexpr Term kClusterCheckTerms[] = {
      "another router; up: healthy; silent: no message gets through; not connected: registrations "
      "are not replicated; down: it has failed or left"},
     {"AGENTS, COMPLETE", "how many of its agents are known here, and whether that is all of them"},
-    {"BEHIND", "batches of updates that have yet to be sent to it"},
+    {"BEHIND", "batches of updates that it has not confirmed in time"},
     {"REPAIRED", "agent records that were wrong here and were corrected; should be 0"}};
 constexpr Term kClusterKeyTerms[] = {
     {"KEY", "the key's fingerprint"},

@@ -14,8 +14,6 @@ using controlplane::SelectorPlace;
 using controlplane::SoughtSelectors;
 
 constexpr std::size_t kRoutersAtOnce = 16;
-// A publisher caches the answer, so a router that is busy for a moment must not count as silent.
-constexpr std::uint64_t kLeasePatienceNs = 800 * kNsPerMs;
 // Publishers wait for a router until it has been silent for so long.
 constexpr std::uint64_t kShortOutageNs = 5 * kNsPerSecond;
 
@@ -83,15 +81,9 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
   Find question = question_for(sought);
   for (const KnownRouter& router : routers)
     if (router.is_absent()) question.add_absent(router.name);
-  const bool is_patient =
-      sought.is_leased && std::ranges::none_of(asked, [this](std::uint32_t router) {
-        return unresponsive_.contains(router);
-      });
   const auto finish = [this, routers = std::move(routers), found = std::move(found),
                        sought = std::move(sought),
                        done = std::move(done)](const Questions::Answers& answers) mutable {
-    for (const std::uint32_t router : answers.silent)
-      unresponsive_.try_emplace(router, monotonic_ns());
     std::vector<Id> missing;
     for (const KnownRouter& router : routers) {
       const auto answer =
@@ -105,8 +97,7 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
     add_silent(missing, answers, found);
     done(std::move(found));
   };
-  questions_.ask(question, asked, monotonic_ns(), finish, wanted.asker,
-                 is_patient ? kLeasePatienceNs : 0);
+  questions_.ask(question, asked, monotonic_ns(), finish, wanted.asker);
   parts_.wake();
 }
 
@@ -124,10 +115,10 @@ void Finder::add_silent(const std::vector<Id>& missing, const Questions::Answers
     if (router.number != kNoIndex) silent.erase(router.name);
     if (router.has_departed || std::ranges::find(missing, router.id) == missing.end()) continue;
     silent.insert(router.name);
-    std::uint64_t since_ns = router.contact_ns;
-    if (const auto at = unresponsive_.find(router.number); at != unresponsive_.end())
-      since_ns = std::min(since_ns, at->second);
-    found.is_stalled = found.is_stalled || monotonic_ns() < since_ns + kShortOutageNs;
+    const std::uint64_t now_ns = monotonic_ns();
+    const bool is_recent = now_ns < router.contact_ns + kShortOutageNs &&
+                           questions_.outage_ns(router.number, now_ns) < kShortOutageNs;
+    found.is_stalled = found.is_stalled || is_recent;
   }
   found.silent.insert(found.silent.end(), silent.begin(), silent.end());
 }

@@ -130,12 +130,15 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   // Asks all connected routers for the result of their Parts::findings.
   void find_findings(std::function<void(FoundFindings)> done);
 
-  void set_round_trip(std::uint64_t ns) { questions_.set_round_trip(ns); }
+  void set_round_trip(std::uint32_t router, std::uint64_t ns) {
+    questions_.set_round_trip(router, ns);
+  }
+  // Call this for each new connection.
+  void reset(std::uint32_t router) { questions_.reset(router); }
 
   void receive(std::uint32_t router, const Find& question);
   void receive(std::uint32_t router, const Found& answer) {
-    unresponsive_.erase(router);
-    questions_.receive(router, answer);
+    questions_.receive(router, answer, monotonic_ns());
   }
   // Call it every few milliseconds while has_work().
   void tick(std::uint64_t now_ns) { questions_.tick(now_ns); }
@@ -154,8 +157,6 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
 
   Parts parts_;
   Questions questions_;
-  // These routers have left a search for selectors unanswered, first at these times.
-  std::map<std::uint32_t, std::uint64_t> unresponsive_;
 };
 
 // Returns an agent as another router has described it.

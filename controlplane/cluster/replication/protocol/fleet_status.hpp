@@ -36,8 +36,9 @@ struct FleetRouterStatus {
   std::uint64_t unused = 0;           // agents whose tenant number belongs to another tenant here
   std::uint64_t repaired = 0;         // agents that were wrong here and have been corrected
   std::uint64_t repaired_age_ns = 0;  // since the last correction
-  std::uint64_t behind = 0;           // batches of changes that this router has not sent to it yet
-  std::uint64_t behind_ns = 0;        // for how long there have been such batches, to within 5 s
+  std::uint64_t behind = 0;           // batches of changes whose confirmation is overdue
+  std::uint64_t behind_ns = 0;        // for how long it has been behind this router
+  std::uint64_t our_lag_ns = 0;       // for how long this router has been behind it
   std::int64_t clock_ahead_ns = 0;    // how far its clock is ahead of this router's
   std::vector<TenantDifference> tenants;  // that are not the same at this router; the first ones
   std::size_t more_tenants = 0;           // number of the others

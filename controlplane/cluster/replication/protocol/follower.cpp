@@ -9,34 +9,78 @@
 namespace sluice::replication {
 
 void Follower::start(std::optional<std::uint64_t> has, bool with_offers) {
-  state_ = has ? State::kFollows : State::kMustAsk;
-  sent_ = has.value_or(0);
+  const bool resumes = has && *has + 1 >= log_.oldest() && !log_.outweighs_state(*has);
+  restart(resumes ? State::kFollows : State::kMustAsk, has.value_or(0));
   with_offers_ = with_offers;
   beat_due_ = false;
 }
 
-FrameBytes Follower::next(std::uint64_t realtime_ns, bool may_finish) {
+void Follower::stop() {
+  restart(State::kStopped, sent_);
+}
+
+void Follower::restart(State state, std::uint64_t sent) {
+  state_ = state;
+  sent_ = sent;
+  prepared_.clear();
+  prepared_bytes_ = 0;
+}
+
+// A comparison is not abandoned for a newer one, because only its end removes the agents whose
+// departure was skipped.
+FrameBytes Follower::next(std::uint64_t realtime_ns, const Pace& pace) {
   if (state_ == State::kStopped) return {};
-  if (state_ == State::kMustAsk || sent_ + 1 < log_.oldest()) return compare();
-  if (sent_ < log_.version()) return log_.batch(++sent_);
-  if (state_ == State::kRepairs) {
-    if (!walk_.is_done()) {
-      auto part = log_.part(walk_);
-      // An agent that changed before the walk reached it is missing from all Parts, but is
-      // contained in one of the next batches. The Whole must be sent after that batch.
-      whole_after_ = log_.noted();
-      return part;
-    }
-    if (may_finish && log_.cut_through() >= whole_after_) return whole();
+  if (state_ == State::kMustAsk || sent_ + 1 < log_.oldest() ||
+      (state_ == State::kFollows && pace.is_lagging && log_.outweighs_state(sent_))) {
+    return compare();
   }
+  if (!prepared_.empty() && prepared_.front().version == sent_) {
+    FrameBytes part = std::move(prepared_.front().part);
+    prepared_.pop_front();
+    prepared_bytes_ -= part->size();
+    return part;
+  }
+  if (state_ == State::kRepairs) {
+    plan_whole();
+    if (pace.may_finish && whole_version_ && sent_ >= *whole_version_) return whole();
+  }
+  if (sent_ < log_.version()) return log_.batch(++sent_);
+  if (state_ == State::kRepairs && !walk_.is_done()) return next_part(pace.most_claims);
   if (state_ == State::kFollows && std::exchange(beat_due_, false)) return beat(realtime_ns);
   return {};
 }
 
+FrameBytes Follower::next_part(std::size_t most_claims) {
+  // An agent that changed before the walk reached it is missing from all Parts, but is contained in
+  // one of the next batches. The Whole must be sent after that batch.
+  whole_after_ = log_.noted();
+  return log_.part(walk_, most_claims);
+}
+
+void Follower::plan_whole() {
+  if (!whole_version_ && walk_.is_done() && log_.cut_through() >= whole_after_)
+    whole_version_ = log_.version();
+}
+
+bool Follower::prepare_parts(const Pace& pace) {
+  if (state_ != State::kRepairs || !pace.is_lagging || sent_ == log_.version()) return false;
+  std::size_t claims = 0;
+  for (; claims < kMostClaims && !walk_.is_done(); claims += pace.most_claims) {
+    prepared_.push_back({log_.version(), next_part(pace.most_claims)});
+    prepared_bytes_ += prepared_.back().part->size();
+  }
+  plan_whole();
+  return claims != 0;
+}
+
+bool Follower::is_level() const {
+  const bool has_all_parts = state_ == State::kRepairs && walk_.is_done() && prepared_.empty();
+  return sent_ == log_.version() && (state_ == State::kFollows || has_all_parts);
+}
+
 FrameBytes Follower::compare() {
   asked_about_ = log_.sums_now(with_offers_);
-  state_ = State::kAsked;
-  sent_ = asked_about_->version;
+  restart(State::kAsked, asked_about_->version);
   Frame frame;
   frame.mutable_compare()->set_version(sent_);
   frame.mutable_compare()->set_buckets(static_cast<std::uint32_t>(asked_about_->sums.size()));
@@ -76,6 +120,7 @@ Status Follower::receive(const Sums& sums) {
   const bool is_same = std::ranges::find(differs, true) == differs.end();
   walk_ = is_same ? Walk{} : log_.walk(std::move(differs), with_offers_);
   whole_after_ = 0;
+  whole_version_.reset();
   state_ = State::kRepairs;
   return {};
 }

@@ -1,13 +1,14 @@
 // Selects the next frame about this router's agents to send to a peer. Frames are created only when
-// the peer can accept them, so a slow peer takes no memory. If the log no longer has the batches
-// that a peer needs, the two routers compare their claims instead. Control thread only.
+// the peer can accept them. If the batches that a peer needs are lost, or much larger than the
+// state that they lead to, the two routers compare their claims instead. Control thread only.
 //
 // The order of frames matters: Compare starts again at the current version, and any other frame
-// except a batch is created only when the peer has been sent all batches. So each frame describes
-// exactly the version that the peer has.
+// is sent directly after the batch of the version that it describes.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -23,18 +24,29 @@ class Follower {
   // Call this when a stream begins. `has`: the version whose claims the peer has completely; empty:
   // the peer cannot continue from any version. `with_offers`: whether the peer also stores offers.
   void start(std::optional<std::uint64_t> has, bool with_offers);
-  void stop() { state_ = State::kStopped; }
+  void stop();
   // Handles the sums over the peer's copy. The peer sends them in answer to a Compare, or on its
   // own when it finds a difference.
   Status receive(const Sums& sums);
   void request_beat() { beat_due_ = true; }
 
+  struct Pace {
+    // A Whole frame tells the peer that it has received all claims, and it then drops all others.
+    bool may_finish = true;
+    bool is_lagging = false;                // The peer is not about to catch up.
+    std::size_t most_claims = kMostClaims;  // in a Part
+  };
   // Returns the next frame for the peer. Null: there is nothing to send until the log changes, sums
-  // arrive or a beat is requested. If `may_finish` is false, does not return a Whole frame: it
-  // tells the peer that it has received all claims, and the peer then drops all others.
-  FrameBytes next(std::uint64_t realtime_ns, bool may_finish);
+  // arrive or a beat is requested.
+  FrameBytes next(std::uint64_t realtime_ns, const Pace& pace);
+  // Parts can only describe the current version, which a peer on a narrow link may never reach.
+  // This function creates some for such a peer in advance, and returns whether it did.
+  bool prepare_parts(const Pace& pace);
+  std::size_t prepared_bytes() const { return prepared_bytes_; }
 
-  std::uint64_t behind() const { return log_.version() - sent_; }
+  std::uint64_t sent() const { return sent_; }
+  // Returns whether the peer has been sent all claims and batches.
+  bool is_level() const;
 
  private:
   enum class State : std::uint8_t {
@@ -45,6 +57,14 @@ class Follower {
     kRepairs,  // the peer is being sent the claims that differ
   };
 
+  struct Prepared {
+    std::uint64_t version = 0;
+    FrameBytes part;
+  };
+
+  void restart(State state, std::uint64_t sent);
+  FrameBytes next_part(std::size_t most_claims);
+  void plan_whole();
   FrameBytes compare();
   FrameBytes whole();
   FrameBytes beat(std::uint64_t realtime_ns);
@@ -58,6 +78,9 @@ class Follower {
   Walk walk_;
   std::string same_;
   std::uint64_t whole_after_ = 0;  // the last change (OwnLog::noted) that must precede Whole
+  std::optional<std::uint64_t> whole_version_;  // a version that includes this change
+  std::deque<Prepared> prepared_;
+  std::size_t prepared_bytes_ = 0;
 };
 
 }  // namespace sluice::replication

@@ -26,6 +26,7 @@ inline constexpr std::uint32_t kSettingsProtocol = 5;     // they send Settings
 inline constexpr std::size_t kMostFrameBytes = 1u << 20;
 // Maximum number of claims that this router puts into a frame.
 inline constexpr std::size_t kMostClaims = 4096;
+inline constexpr std::size_t kClaimBytes = 23;    // the usual size of a claim in a frame
 inline constexpr std::size_t kMostOffers = 2048;  // also expressions in a Wanted or Fitting
 
 // A serialized Frame, shared by all peers that get the same one. Null: none.

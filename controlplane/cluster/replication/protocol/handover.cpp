@@ -53,6 +53,7 @@ void Handover::ask_for(const controlplane::Requester& who, std::function<void(An
     return done(counted(claims_.is_up(router) ? Answer::kSilent : Answer::kGiven));
   }
   Question& question = questions_[{who.id, who.timestamp_ns}];
+  question.patience_ns = kPatienceNs + std::max(travel_ns_, router_travel_ns_[router]);
   question.tenant = who.tenant;
   question.endpoint = who.endpoint;
   question.is_arriving = who.is_arriving;
@@ -175,7 +176,7 @@ void Handover::receive(std::uint32_t router, const Given& given, controlplane::T
 void Handover::tick(controlplane::Time now) {
   std::vector<Request> silent;
   for (auto& [request, question] : questions_) {
-    if (question.until_ns == 0) question.until_ns = now.monotonic_ns + kPatienceNs + travel_ns_;
+    if (question.until_ns == 0) question.until_ns = now.monotonic_ns + question.patience_ns;
     if (now.monotonic_ns >= question.until_ns) silent.push_back(request);
   }
   for (const Request& request : silent)

@@ -46,8 +46,12 @@ class Handover final : public controlplane::OtherRouters {
   using Barrier = std::function<bool(std::uint64_t since_ns)>;
   void set_barrier(Barrier barrier) { barrier_ = std::move(barrier); }
 
-  // Lengthens the wait for a router that was asked for an agent.
+  // Sets the longest round trip in the cluster, which lengthens the waits for other routers.
   void set_round_trip(std::uint64_t ns) { travel_ns_ = 2 * ns; }
+  // Lengthens only the wait for this router, whose link may be congested.
+  void set_round_trip(std::uint32_t router, std::uint64_t ns) {
+    router_travel_ns_[router] = 2 * ns;
+  }
 
   // These functions implement the interface OtherRouters, which describes them.
   bool have(const Id& id) const override { return claims_.find(id) != kNoIndex; }
@@ -76,6 +80,7 @@ class Handover final : public controlplane::OtherRouters {
   using Request = std::pair<Id, std::uint64_t>;  // of an agent: its id and the request's time
   struct Question {
     std::uint64_t until_ns = 0;  // 0: the next tick() sets it
+    std::uint64_t patience_ns = 0;
     std::uint16_t tenant = 0;
     Endpoint endpoint;  // of the agent
     std::vector<std::function<void(Answer)>> done;
@@ -121,6 +126,7 @@ class Handover final : public controlplane::OtherRouters {
   std::set<std::pair<std::uint32_t, Id>> postponed_;  // contested with a router that is down
   HandoverCounters counters_;
   std::uint64_t travel_ns_ = 0;
+  std::unordered_map<std::uint32_t, std::uint64_t> router_travel_ns_;
 };
 
 }  // namespace sluice::replication

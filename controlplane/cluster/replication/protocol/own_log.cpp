@@ -132,12 +132,18 @@ void OwnLog::resize_sums() {
 }
 
 void OwnLog::keep(FrameBytes batch) {
-  ring_bytes_ += batch->size();
-  ring_.push_back(std::move(batch));
-  while (ring_bytes_ > ring_bytes_limit_ && ring_.size() > 1) {
-    ring_bytes_ -= ring_.front()->size();
+  const std::uint64_t offset = std::exchange(total_bytes_, total_bytes_ + batch->size());
+  ring_.push_back({std::move(batch), offset});
+  while (total_bytes_ - ring_.front().offset > ring_bytes_limit_ && ring_.size() > 1)
     ring_.pop_front();
-  }
+}
+
+bool OwnLog::outweighs_state(std::uint64_t version) const {
+  constexpr std::size_t kOfferBytes = 40;
+  constexpr std::size_t kShortHistoryBytes = 8192;  // is not worth the round trip of a comparison
+  const std::size_t state_bytes = (claims_ * kClaimBytes) + (offers_.size() * kOfferBytes);
+  return version < version_ && total_bytes_ - ring_[version + 1 - oldest()].offset >
+                                   (2 * state_bytes) + kShortHistoryBytes;
 }
 
 std::shared_ptr<const VersionSums> OwnLog::sums_now(bool with_offers) {
@@ -150,14 +156,14 @@ std::shared_ptr<const VersionSums> OwnLog::sums_now(bool with_offers) {
   return known;
 }
 
-FrameBytes OwnLog::part(Walk& walk) const {
+FrameBytes OwnLog::part(Walk& walk, std::size_t most_claims) const {
   Frame frame;
   Part& part = *frame.mutable_part();
   part.set_version(version_);
   Claims& claims = *part.mutable_claims();
   const std::uint32_t end = std::min(walk.end, walk.next + kSlotsAtOnce);
   const std::size_t mask = walk.wanted.size() - 1;
-  for (; walk.next < end && claims.kind_size() < static_cast<int>(kMostClaims); ++walk.next) {
+  for (; walk.next < end && claims.kind_size() < static_cast<int>(most_claims); ++walk.next) {
     const std::uint64_t hash = hashes_[walk.next];
     if (hash != 0 && walk.wanted[hash & mask]) append(claims, own_claim(agents_.at(walk.next)));
   }

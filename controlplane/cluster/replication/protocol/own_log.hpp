@@ -64,7 +64,10 @@ class OwnLog final : public controlplane::RegistryObserver {
   std::uint64_t version() const { return version_; }
   // The oldest version whose batch is still kept.
   std::uint64_t oldest() const { return version_ + 1 - ring_.size(); }
-  const FrameBytes& batch(std::uint64_t version) const { return ring_[version - oldest()]; }
+  const FrameBytes& batch(std::uint64_t version) const { return ring_[version - oldest()].frame; }
+  // Returns whether the batches after this version are much larger than all claims and offers. The
+  // next batch must still be kept.
+  bool outweighs_state(std::uint64_t version) const;
 
   std::size_t claims() const { return claims_; }
   OwnOffers& offers() { return offers_; }
@@ -81,7 +84,7 @@ class OwnLog final : public controlplane::RegistryObserver {
   }
   // Returns the next claims and offers of a walk as a Part of the current version, which may be
   // empty.
-  FrameBytes part(Walk& walk) const;
+  FrameBytes part(Walk& walk, std::size_t most_claims = kMostClaims) const;
 
  private:
   // These functions implement the interface RegistryObserver, which describes them.
@@ -117,8 +120,12 @@ class OwnLog final : public controlplane::RegistryObserver {
   std::uint64_t noted_ = 0;
   std::uint64_t released_ = UINT64_MAX;
   std::uint64_t version_ = 0;
-  std::deque<FrameBytes> ring_;
-  std::size_t ring_bytes_ = 0;
+  struct Batch {
+    FrameBytes frame;
+    std::uint64_t offset = 0;  // the size of all earlier batches
+  };
+  std::deque<Batch> ring_;
+  std::uint64_t total_bytes_ = 0;  // of all batches so far
   std::size_t claims_ = 0;
   BucketSums sums_;
   OwnOffers offers_;

@@ -48,6 +48,7 @@ class OwnOffers {
   // Appends up to kMostOffers changes, and marks them as announced to the other routers.
   void take_changes(Offers& to);
 
+  std::size_t size() const { return by_key_.size(); }
   // All announced offers have positions below end().
   std::uint32_t end() const { return entries_.end(); }
   // Appends the offers in the wanted buckets, from position `next` on, until there are kMostOffers.

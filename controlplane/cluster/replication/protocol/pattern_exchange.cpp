@@ -19,8 +19,19 @@ void PatternExchange::match_changed(const std::string& pattern, const Id& agent,
   for (auto& [number, peer] : peers_) {
     if (peer.needs_list || !(is_own || peer.wanted.contains(pattern))) continue;
     if (peer.unsent.empty()) wake_(number);
-    peer.unsent[pattern][agent] = matches;
+    Change& change =
+        peer.unsent[pattern].try_emplace(agent, Change{.is_new = matches}).first->second;
+    change.matches = matches;
+    // A slow peer need not hear of agents that have come and gone.
+    if (change.is_new && !matches) drop_change(peer, pattern, agent);
   }
+}
+
+void PatternExchange::drop_change(Peer& peer, const std::string& pattern, const Id& agent) {
+  const auto changes = peer.unsent.find(pattern);
+  if (changes == peer.unsent.end()) return;
+  changes->second.erase(agent);
+  if (changes->second.empty()) peer.unsent.erase(changes);
 }
 
 void PatternExchange::reset(std::uint32_t number) {
@@ -46,8 +57,10 @@ Frame PatternExchange::continue_list(Peer& peer) const {
   NamePatterns& part = *frame.mutable_name_patterns();
   part.set_pattern(*peer.unlisted.begin());
   const std::vector<Id> agents = rules_.find(part.pattern(), peer.last_listed, kMostClaims);
-  for (const Id& agent : agents)
+  for (const Id& agent : agents) {
     part.mutable_added()->append(as_text(agent));
+    drop_change(peer, part.pattern(), agent);
+  }
   if (agents.size() == kMostClaims) {
     peer.last_listed = agents.back();
   } else {
@@ -64,7 +77,7 @@ Frame PatternExchange::take_changes(Peer& peer) {
   part.set_pattern(pattern);
   for (std::size_t count = 0; count < kMostClaims && !agents.empty(); ++count) {
     const auto change = agents.extract(agents.begin());
-    (change.mapped() ? part.mutable_added() : part.mutable_removed())
+    (change.mapped().matches ? part.mutable_added() : part.mutable_removed())
         ->append(as_text(change.key()));
   }
   if (agents.empty()) peer.unsent.erase(peer.unsent.begin());

@@ -46,15 +46,20 @@ class PatternExchange {
   void forget(std::uint32_t number);
 
  private:
+  struct Change {
+    bool matches = false;
+    bool is_new = false;  // The peer has not been told of this match.
+  };
   struct Peer {
     Patterns wanted;
     bool needs_list = true;
-    Patterns unlisted;                                 // the rest of the list
-    std::optional<Id> last_listed;                     // of the first of these patterns
-    std::map<std::string, std::map<Id, bool>> unsent;  // by pattern and agent: whether it matches
-    std::set<std::pair<Id, Id>> received;              // pattern and agent
+    Patterns unlisted;                                   // the rest of the list
+    std::optional<Id> last_listed;                       // of the first of these patterns
+    std::map<std::string, std::map<Id, Change>> unsent;  // by pattern and agent
+    std::set<std::pair<Id, Id>> received;                // pattern and agent
   };
 
+  static void drop_change(Peer& peer, const std::string& pattern, const Id& agent);
   Frame begin_list(Peer& peer) const;
   Frame continue_list(Peer& peer) const;
   static Frame take_changes(Peer& peer);

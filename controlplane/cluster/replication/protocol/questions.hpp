@@ -1,6 +1,7 @@
 // Questions to other routers about data that is not replicated. A question goes to several routers
-// at once. It ends when all have answered, or its time is over. Takes frames and the time; has no
-// I/O and no clock. Control thread only.
+// at once. It ends when all have answered, or their time is over. A silent router is neither asked
+// nor waited for (responsiveness.hpp). Takes frames and the time; has no I/O and no clock. Control
+// thread only.
 #pragma once
 
 #include <cstddef>
@@ -12,6 +13,7 @@
 #include <vector>
 
 #include "controlplane/cluster/replication/protocol/frames.hpp"
+#include "controlplane/cluster/replication/protocol/responsiveness.hpp"
 #include "controlplane/registry/shares.hpp"
 #include "sluice/base/clock.hpp"
 
@@ -34,35 +36,45 @@ class Questions {
 
   explicit Questions(Send send) : send_(std::move(send)) {}
 
-  // Every question waits four round trips longer, which allows for a TCP retransmission.
-  void set_round_trip(std::uint64_t ns) { travel_ns_ = 4 * ns; }
+  // Lengthens the waits for this router.
+  void set_round_trip(std::uint32_t router, std::uint64_t ns) {
+    routers_[router].set_round_trip(ns);
+  }
+  // Call this for a new connection, on which no earlier question will be answered.
+  void reset(std::uint32_t router) { routers_.erase(router); }
+  std::uint64_t outage_ns(std::uint32_t router, std::uint64_t now_ns) const;
 
   // Asks all `routers`. Calls `done` exactly once: before this function returns if
   // none of them can be asked or too many questions are open, otherwise from receive() or tick().
   // `asker`: the tenant that wants to know; 0: an operator. `patience_ns`: 0 is the usual one.
+  // A question for a lease waits for each router until that router counts as silent.
   void ask(Find question, std::span<const std::uint32_t> routers, std::uint64_t now_ns, Done done,
            std::uint16_t asker = 0, std::uint64_t patience_ns = 0);
   // Ignores answers that come too late, or from a router that was not asked.
-  void receive(std::uint32_t router, Found answer);
+  void receive(std::uint32_t router, Found answer, std::uint64_t now_ns);
   // Ends the questions whose time is over. Call it every few milliseconds while has_open().
   void tick(std::uint64_t now_ns);
   bool has_open() const { return !open_.empty(); }
 
  private:
-  struct Question {
+  struct Awaited {
+    std::uint32_t router = 0;
     std::uint64_t until_ns = 0;
-    std::vector<std::uint32_t> waiting;  // routers that have not answered yet
+  };
+  struct Question {
+    std::vector<Awaited> waiting;  // routers that have not answered yet
     Answers answers;
     Done done;
     std::uint16_t asker = 0;
   };
+  void probe(std::uint32_t router, std::uint64_t now_ns);
   void end(std::uint64_t number);
 
   Send send_;
   std::unordered_map<std::uint64_t, Question> open_;  // by number
   controlplane::SharedRoom room_{kMostOpen};          // in open_
   std::uint64_t last_number_ = 0;
-  std::uint64_t travel_ns_ = 0;
+  std::unordered_map<std::uint32_t, Responsiveness> routers_;
 };
 
 }  // namespace sluice::replication

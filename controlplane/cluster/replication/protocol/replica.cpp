@@ -16,6 +16,15 @@ constexpr std::size_t kMostUrgentBytes = std::size_t{64} << 20;
 constexpr int kMostWays = 64;
 constexpr int kMaxAgentEndpoints = 8;
 constexpr std::size_t kMostTenantBytes = kMostFrameBytes - 16'384;  // leaves room for the ways
+// A peer may have sent its Hello this long before the connection is reported here.
+constexpr std::uint64_t kFirstFrameNs = 5 * kNsPerSecond;
+
+// Returns the sender's realtime clock, or 0 if the frame does not have it.
+std::uint64_t clock_in(const Frame& frame) {
+  if (frame.has_hello()) return frame.hello().now_ns();
+  if (frame.has_beat()) return frame.beat().now_ns();
+  return frame.has_ping() ? frame.ping().now_ns() : 0;
+}
 
 std::unexpected<Error> violation(std::string text) {
   return fail(ErrorCode::kCorrupt, std::move(text), ErrorSource::kRemote);
@@ -46,6 +55,9 @@ void Replica::close(std::uint32_t number) {
   peer.urgent.clear();
   peer.urgent_bytes = 0;
   peer.follower.stop();
+  peer.window = {};
+  peer.lag = {};
+  peer.our_lag_ns = peer.confirmed_version = 0;
 }
 
 bool Replica::forget(std::uint32_t number, std::size_t most) {
@@ -61,12 +73,13 @@ Status Replica::receive(std::uint32_t number, std::string_view bytes, controlpla
   counters_.bytes_in += bytes.size();
   peer.mirror.set_latest_since(
       static_cast<std::uint32_t>((now.realtime_ns + kMostAheadNs) / kNsPerSecond));
+  if (!peer.greeted)
+    peer.sent_after_ns = now.monotonic_ns - std::min(now.monotonic_ns, kFirstFrameNs);
   auto frame = decode(bytes);
   Status status = frame ? handle(number, *frame) : std::unexpected(frame.error());
   if (status) {
-    if (frame->has_hello()) peer.clock.note(frame->hello().now_ns(), now.realtime_ns);
-    if (frame->has_beat()) peer.clock.note(frame->beat().now_ns(), now.realtime_ns);
-    if (frame->has_ping()) take_ping(number, *frame, now.monotonic_ns);
+    if (frame->has_ping()) take_ping(number, *frame, now);
+    peer.clock.note(clock_in(*frame), now.realtime_ns, now.monotonic_ns - peer.sent_after_ns);
     return status;
   }
   ++counters_.bad_frames;
@@ -173,6 +186,7 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
     peer.mirror.start(epoch, SipKey::of(load<std::array<std::uint8_t, 16>>(hello.sum_key().data())),
                       with_offers);
     peer.follower.start(knows_us ? std::optional(hello.have_version()) : std::nullopt, with_offers);
+    peer.confirmed_version = peer.follower.sent();
   }
   const int ways = std::min(hello.ways_size(), kMostWays);
   peer.ways.assign(hello.ways().begin(), hello.ways().begin() + ways);
@@ -189,28 +203,6 @@ Status Replica::greet(std::uint32_t number, const Hello& hello) {
   events_.introduced(number);
   wake(number);
   return {};
-}
-
-void Replica::ping(std::uint32_t number, std::uint64_t now_ns) {
-  Peer& peer = *peers_[number];
-  if (!peer.greeted || !peer.knows_rosters_and_pings || std::exchange(peer.awaits_ping, true))
-    return;
-  Frame frame;
-  frame.mutable_ping()->set_sent_ns(now_ns);
-  send(number, frame);
-}
-
-void Replica::take_ping(std::uint32_t number, Frame frame, std::uint64_t now_ns) {
-  Peer& peer = *peers_[number];
-  if (!frame.ping().is_reply()) {
-    frame.mutable_ping()->set_is_reply(true);
-    frame.mutable_ping()->set_reaches_you(peer.is_reached);
-    send(number, frame);
-  } else if (std::exchange(peer.awaits_ping, false)) {
-    peer.reaches_us = frame.ping().reaches_you();
-    peer.answered_ping_ns = std::min(now_ns, frame.ping().sent_ns());
-    peer.round_trip.note(now_ns - std::min(now_ns, frame.ping().sent_ns()));
-  }
 }
 
 // Ignores the claims of a tenant whose number belongs to a different tenant at this router: its
@@ -257,7 +249,7 @@ FrameBytes Replica::next(std::uint32_t number, controlplane::Time now) {
   } else if (peer.answer != nullptr) {
     frame = std::exchange(peer.answer, nullptr);
   } else {
-    frame = peer.follower.next(now.realtime_ns, now.monotonic_ns >= config_.keep_claims_until_ns);
+    frame = next_claims(peer, now);
   }
   peer.idle = frame == nullptr;
   if (frame != nullptr) {
@@ -333,6 +325,7 @@ std::uint64_t Replica::batch_interval_ns() const {
 
 void Replica::on_timer(controlplane::Time now) {
   if (log_.has_changes() && now.monotonic_ns >= next_batch_ns_) {
+    prepare_parts(now.monotonic_ns);
     for (int i = 0; i < kBatchesAtOnce && log_.has_changes(); ++i)
       counters_.batches += log_.cut() ? 1 : 0;
     next_batch_ns_ = now.monotonic_ns + (log_.has_changes() ? 0 : batch_interval_ns());

@@ -7,6 +7,7 @@
 // frame. It closes the connection when receive() returns an error.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <deque>
@@ -19,8 +20,10 @@
 
 #include "controlplane/cluster/replication/protocol/clock_offset.hpp"
 #include "controlplane/cluster/replication/protocol/follower.hpp"
+#include "controlplane/cluster/replication/protocol/lag.hpp"
 #include "controlplane/cluster/replication/protocol/mirror.hpp"
 #include "controlplane/cluster/replication/protocol/round_trip.hpp"
+#include "controlplane/cluster/replication/protocol/send_window.hpp"
 #include "controlplane/cluster/replication/protocol/tenant_match.hpp"
 
 namespace sluice::replication {
@@ -90,8 +93,10 @@ class Replica {
   // Sends a frame before all others. Returns false if there is no stream to this peer. Closes the
   // stream if too many of these frames wait; the next receive() then returns the reason.
   bool send(std::uint32_t peer, const Frame& frame);
-  // Measures Peer::round_trip, unless a measurement is under way or the peer's release is too old.
+  // Measures the peer's round trip and lag, unless a measurement is under way. Call it regularly.
   void ping(std::uint32_t number, std::uint64_t now_ns);
+  // Returns for how many batches the peer's confirmation is overdue.
+  std::uint64_t behind(std::uint32_t number, std::uint64_t now_ns) const;
   void set_reached(std::uint32_t number, bool is_reached) {
     peers_[number]->is_reached = is_reached;
   }
@@ -129,7 +134,14 @@ class Replica {
     std::shared_ptr<const TenantList> tenants;  // null: not known yet
     ClockOffset clock;
     RoundTrip round_trip;
-    std::uint64_t answered_ping_ns = 0;  // when the last answered ping was sent
+    std::uint64_t distance_ns = 0;  // the round trip when neither router was behind the other
+    SendWindow window;
+    Lag lag;                              // behind this router
+    std::uint64_t our_lag_ns = 0;         // behind the peer, according to its last ping
+    std::uint64_t confirmed_version = 0;  // of this router's log
+    std::uint64_t level_ns = 0;           // It has confirmed all batches that existed at this time.
+    // The frames that arrive from now on were created after this monotonic time.
+    std::uint64_t sent_after_ns = 0;
     bool awaits_ping = false;
     bool is_reached = false;      // by this router's messages
     bool reaches_us = false;      // according to its last reply to a ping
@@ -141,6 +153,16 @@ class Replica {
     std::size_t urgent_bytes = 0;
     std::string error;  // why this router ended the last stream; empty: it did not
 
+    // Returns whether the peer can take more claims without delaying other frames.
+    bool has_room(std::uint64_t now_ns) const {
+      return !knows_rosters_and_pings || window.is_open(now_ns);
+    }
+    bool is_congested(std::uint64_t now_ns) const { return lag.ns(now_ns) != 0 || our_lag_ns != 0; }
+    // Returns the round trip that a wait for this peer allows for. It includes the queueing that
+    // the send window permits, but no backlog.
+    std::uint64_t expected_round_trip_ns() const {
+      return std::min(round_trip.ns(), distance_ns + SendWindow::kQueueingNs);
+    }
     // Returns how its tenants differ from those of this router. Routers of version 1 send no
     // key_check, and different names alone do not prove two tenants.
     std::span<const TenantDifference> tenant_differences() const {
@@ -158,7 +180,15 @@ class Replica {
  private:
   Status handle(std::uint32_t number, const Frame& frame);
   Status greet(std::uint32_t number, const Hello& hello);
-  void take_ping(std::uint32_t number, Frame frame, std::uint64_t now_ns);
+  // These functions are in replica_pacing.cpp.
+  static Frame mark(Peer& peer, std::uint64_t now_ns, bool is_periodic);
+  static bool needs_mark(const Peer& peer);
+  void take_ping(std::uint32_t number, Frame frame, controlplane::Time now);
+  static void confirm(Peer& peer, const SendWindow::Mark& mark, std::uint64_t now_ns);
+  Follower::Pace pace_of(const Peer& peer, std::uint64_t now_ns) const;
+  FrameBytes next_claims(Peer& peer, controlplane::Time now) const;
+  void prepare_parts(std::uint64_t now_ns);
+
   static void match_tenants(Peer& peer);
   Status answer(std::uint32_t number, Result<FrameBytes> frame);
   FrameBytes hello_for(const Peer& peer, std::uint64_t realtime_ns) const;

@@ -149,6 +149,16 @@ TEST_F(AuditTest, ARouterThatReadsSlowly) {
   expect("behind b: it has been behind for 12 s, by 5 batches");
 }
 
+TEST_F(AuditTest, ARouterThatRespondsLate) {
+  router_.behind_ns = 12 * kNsPerSecond;
+  expect("behind b: it has been responding late for 12 s");
+}
+
+TEST_F(AuditTest, ARouterThatIsBehindDoesNotBlameTheSender) {
+  router_.our_lag_ns = router_.behind_ns = 12 * kNsPerSecond;
+  expect("behind b: this router has been receiving its changes late for 12 s");
+}
+
 TEST_F(AuditTest, AClockThatIsWrong) {
   router_.clock_ahead_ns = 86'400 * static_cast<std::int64_t>(kNsPerSecond);
   expect("clock b: its clock is 86400.0 s ahead of this router's");

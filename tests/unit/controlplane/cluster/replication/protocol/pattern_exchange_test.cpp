@@ -53,6 +53,22 @@ TEST_F(PatternExchangeTest, ChangesDuringALongListAreNotLost) {
   EXPECT_EQ(known_, agents_);
 }
 
+TEST_F(PatternExchangeTest, AgentsThatComeAndGoLeaveNoBacklog) {
+  deliver(100);
+  exchange_.match_changed(kPattern, id_of_name("a/b/c/brief"), true);
+  exchange_.match_changed(kPattern, id_of_name("a/b/c/brief"), false);
+  EXPECT_EQ(deliver(100), 0);
+}
+
+TEST_F(PatternExchangeTest, ANewAgentThatTheListHasNamedIsWithdrawn) {
+  deliver(1);
+  exchange_.match_changed(kPattern, *agents_.emplace().first, true);
+  deliver(1);
+  exchange_.match_changed(kPattern, agents_.extract(agents_.begin()).value(), false);
+  deliver(100);
+  EXPECT_EQ(known_, agents_);
+}
+
 TEST_F(PatternExchangeTest, OnlyARequestForAnotherPatternRepeatsTheList) {
   deliver(100);
   NamePatterns request;

@@ -24,7 +24,7 @@ class QuestionsTest : public ::testing::Test {
     Found found;
     found.set_number(number_);
     found.add_agents()->set_name(agent);
-    questions_.receive(router, found);
+    questions_.receive(router, found, now_ns_);
   }
 
   std::vector<std::uint32_t> asked_;
@@ -98,12 +98,100 @@ TEST_F(QuestionsTest, TheQuestionsOfOneTenantLeaveRoomForThoseOfOthers) {
 }
 
 TEST_F(QuestionsTest, WaitsForADistantRouter) {
-  questions_.set_round_trip(160 * kNsPerMs);
+  questions_.set_round_trip(1, 160 * kNsPerMs);
   questions_.ask({}, std::vector{1U}, now_ns_, [](const Questions::Answers&) {}, 4);
   questions_.tick(now_ns_ + 600 * kNsPerMs);
   EXPECT_TRUE(questions_.has_open());
   questions_.tick(now_ns_ + kNsPerSecond);
   EXPECT_FALSE(questions_.has_open());
+}
+
+// Router 1 is healthy, and router 2 answers when a test lets it.
+class SlowRouterTest : public QuestionsTest {
+ protected:
+  // Asks both routers for subscribers, and returns for how long the question stays open.
+  std::uint64_t wait_for_lease_ms() {
+    Find question;
+    question.mutable_selectors()->set_lease(true);
+    questions_.ask(
+        question, std::vector{1U, 2U}, now_ns_,
+        [this](Questions::Answers answers) { ended_ = std::move(answers); }, 1);
+    answer(1, "a");
+    std::uint64_t ms = 0;
+    for (; questions_.has_open(); ++ms)
+      questions_.tick(now_ns_ += kNsPerMs);
+    return ms;
+  }
+  // Router 2 answers its overdue questions, and then the probe.
+  void recover() {
+    answer(2, "late");
+    answer(2, "probe");
+  }
+};
+
+TEST_F(SlowRouterTest, CostsOnePauseAndIsThenSilentWithoutBeingAsked) {
+  EXPECT_EQ(wait_for_lease_ms(), 800U);
+  asked_.clear();
+  EXPECT_EQ(wait_for_lease_ms(), 0U);
+  EXPECT_EQ(ended_->silent, std::vector{2U});
+  EXPECT_EQ(asked_, std::vector{1U});
+  ask({2});
+  EXPECT_TRUE(ended_) << "an operator does not wait either";
+}
+
+TEST_F(SlowRouterTest, LateAnswersDoNotEndTheSilence) {
+  wait_for_lease_ms();
+  Found late;
+  late.set_number(number_);
+  for (int round = 0; round < 10; ++round) {
+    questions_.receive(2, late, now_ns_ += 2 * kNsPerSecond);
+    late.set_number(number_);  // of the next probe
+    EXPECT_EQ(wait_for_lease_ms(), 0U);
+  }
+  EXPECT_EQ(questions_.outage_ns(2, now_ns_), 20 * kNsPerSecond);
+}
+
+TEST_F(SlowRouterTest, IsUsedAgainAfterAPromptAnswer) {
+  wait_for_lease_ms();
+  recover();
+  ask({2});
+  answer(2, "b");
+  EXPECT_EQ(ended_->found.size(), 1U);
+}
+
+TEST_F(SlowRouterTest, ARelapseContinuesTheOutageUntilTheProbationEnds) {
+  wait_for_lease_ms();
+  now_ns_ += 3 * kNsPerSecond;
+  recover();
+  EXPECT_EQ(wait_for_lease_ms(), 250U);
+  EXPECT_EQ(questions_.outage_ns(2, now_ns_), 3 * kNsPerSecond);
+  recover();
+  now_ns_ += Responsiveness::kProbationNs;
+  EXPECT_EQ(wait_for_lease_ms(), 800U);
+  EXPECT_EQ(questions_.outage_ns(2, now_ns_), 0U);
+}
+
+TEST_F(SlowRouterTest, ANewConnectionEndsTheSilence) {
+  wait_for_lease_ms();
+  questions_.reset(2);
+  EXPECT_EQ(wait_for_lease_ms(), 800U);
+}
+
+TEST_F(SlowRouterTest, ADistantRouterDoesNotLengthenTheWaitForAnother) {
+  questions_.set_round_trip(1, 500 * kNsPerMs);
+  EXPECT_EQ(wait_for_lease_ms(), 800U);
+}
+
+TEST_F(SlowRouterTest, RecallsNeitherCauseNorHeedSilence) {
+  Find recall;
+  recall.set_changed("x");
+  const auto ignore = [](const Questions::Answers&) {};
+  questions_.ask(recall, std::vector{2U}, now_ns_, ignore);
+  questions_.tick(now_ns_ += kNsPerSecond);
+  EXPECT_EQ(wait_for_lease_ms(), 800U);
+  asked_.clear();
+  questions_.ask(recall, std::vector{2U}, now_ns_, ignore);
+  EXPECT_EQ(asked_, std::vector{2U});
 }
 
 }  // namespace
