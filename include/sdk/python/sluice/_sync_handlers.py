@@ -94,6 +94,7 @@ class Handlers(HandlerTable):
         self._changed = threading.Condition()
         self._running: list[int] = []  # threads in run() or in a handler
         self._handed_on = 0            # messages that the handlers' own threads have not finished
+        self._in_run: list[None] = []  # one entry for each message that a thread in run() is handling
         self._failure: BaseException | None = None  # ends run() in all threads
         self.is_stopped = self.is_draining = self.has_run = False
 
@@ -107,7 +108,7 @@ class Handlers(HandlerTable):
                 link.serve(handler.capability)
 
     def unfinished(self) -> int:
-        return self._handed_on
+        return self._handed_on + len(self._in_run)
 
     def check_caller(self) -> None:
         if threading.get_ident() in self._running:
@@ -169,7 +170,11 @@ class Handlers(HandlerTable):
             return
         message._read, message._perform = self.read_part, self._perform
         if handler.places is None:
-            answer(link, handler.function, message, self._shared.write, self._telemetry)
+            try:
+                self._in_run.append(None)
+                answer(link, handler.function, message, self._shared.write, self._telemetry)
+            finally:
+                del self._in_run[-1:]
             return
         with self._changed:
             handler.places.submit(self._answer_in_thread, handler, message)

@@ -8,6 +8,7 @@ import copy
 import os
 import pickle
 import queue
+import re
 import resource
 import signal
 import subprocess
@@ -148,6 +149,31 @@ class AsyncTest(WithRouter, unittest.IsolatedAsyncioTestCase):
                 await asyncio.wait_for(asyncio.gather(server.close(timeout=0), patient, running), 30)
             with self.assertRaisesRegex(sluice.Error, "the handler was cancelled"):
                 await request
+
+    async def test_no_handler_starts_after_the_timeout_of_close(self):
+        for method in "send", "request":
+            with self.subTest(method):
+                started = []
+                async with self.agent("asker") as asker, self.agent("server", close_timeout_ms=600_000) as server:
+                    @server.serve(parallel=2)
+                    async def hang(message):
+                        started.append(message.text)
+                        try:
+                            await asyncio.sleep(600)
+                        finally:
+                            if message.text == started[0]:  # Meanwhile, the other handler frees its slot.
+                                await server.request("python/test/asker/1")
+
+                    asker.serve(lambda _: None)
+                    calls = asyncio.gather(*(getattr(asker, method)(SERVER, str(n)) for n in range(9)),
+                                           return_exceptions=True)
+                    await reaches(server, "received", 9)
+                    while len(started) < 2:
+                        await asyncio.sleep(0)
+                    with self.assertLogs("sluice"):
+                        await server.close(timeout=0)
+                    await asyncio.wait_for(calls, 30)
+                self.assertEqual(len(started), 2)
 
     async def test_a_timeout_also_ends_the_waits_for_a_silent_network(self):
         async with self.agent("asker") as asker, self.agent("server", close_timeout_ms=600_000,
@@ -346,6 +372,36 @@ class SyncTest(WithRouter, unittest.TestCase):
                 request.result(20)
             asker.close(timeout=600)
             self.assertFalse(asker.registered)
+
+    def test_closing_with_a_timeout_counts_a_handler_in_the_thread_of_run(self):
+        begun, released = threading.Event(), threading.Event()
+        self.addCleanup(released.set)
+        server = self.sync_agent("server", close_timeout_ms=600_000)
+        server.serve(lambda _: begun.set() or released.wait() and None)
+        threading.Thread(target=server.run, daemon=True).start()
+        with self.sync_agent("asker") as asker:
+            asker.send(SERVER)
+        self.assertTrue(begun.wait(20))
+        with self.assertLogs("sluice") as logs:
+            server.close(timeout=0)
+        self.assertIn("handlers abandoned at shutdown: 1", logs.output[0])
+
+    def test_the_end_of_an_event_loop_accounts_for_every_confirmed_message(self):
+        done = subprocess.run([sys.executable, "-B", "-c", f"""if True:
+            import asyncio, sluice
+            async def main():
+                server, asker = [await sluice.connect(name=f"a/b/c/{{n}}", tenant=1, routers="{self.address}")
+                                 for n in "12"]
+                begun = asyncio.Semaphore(0)
+                @server.serve(parallel=2)
+                async def hang(_):
+                    begun.release()
+                    await asyncio.sleep(600)
+                await asyncio.gather(*(asker.send("a/b/c/1") for _ in range(9)), begun.acquire(), begun.acquire())
+            asyncio.run(main())"""], cwd=sys.path[0], check=True, capture_output=True, text=True)
+        self.assertIn("their tasks were cancelled: 2", done.stderr)
+        counts = re.findall(r"(?:cancelled|has ended|at shutdown|interrupted): (\d+)", done.stderr)
+        self.assertEqual(sum(map(int, counts)), 9, done.stderr)
 
     def test_closing_fails_the_calls_of_other_threads(self):
         with self.sync_agent("server", close_timeout_ms=1) as server, \
