@@ -215,6 +215,10 @@ export class Agent {
    * awaits this waits for itself; it can call drain().
    */
   close(timeoutMs = Infinity): Promise<void> {
+    if (Number.isNaN(Number(timeoutMs))) {
+      this.#warn('the argument of close() is ignored, because it is not a number of milliseconds');
+      return this.close();
+    }
     this.drain();
     if (!this.#asking.isClosed) this.#endWithin(timeoutMs);
     else if (timeoutMs < this.#deadline - performance.now()) void this.#disconnectWithin(timeoutMs);

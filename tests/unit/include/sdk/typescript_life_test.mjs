@@ -146,6 +146,21 @@ it('a timeout shortens a close that waits for the gateway', async (t) => {
   await Promise.all([agent.close(0), patient]);
 });
 
+it('close() ignores a timeout that is not a number, instead of giving up at once', async (t) => {
+  const {peer, agent, warnings, serve, ask} = await open(t, {closeTimeoutMs: 600_000});
+  let finish;
+  await new Promise((begun) => {
+    void serve('work', () => new Promise((resolve) => begun(finish = resolve)))
+      .then(() => ask(2, '', {capability: 'work'}));
+  });
+  const closing = agent.close({timeoutMs: 600_000});
+  await peer.confirm();
+  await new Promise((resolve) => setTimeout(resolve, 1)); // Timers that close() has set to zero fire before this one.
+  finish('done');
+  await Promise.all([peer.expect(Kind.part), closing]);
+  assert.deepEqual(warnings, ['the argument of close() is ignored, because it is not a number of milliseconds']);
+});
+
 it('a capability that the next gateway refuses concerns no other', async (t) => {
   const {first, peer, serve, warnings} = await open(t);
   for (const name of ['a', 'b']) await serve(name, () => '');
