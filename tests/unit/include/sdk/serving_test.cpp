@@ -215,6 +215,37 @@ TEST_F(ServingTest, TheFailureOfARequestToAllListsEveryFailedReplica) {
   EXPECT_EQ(failures_[0].members->back().text, "done");
 }
 
+TEST_F(ServingTest, SendsWaitQuietlyWhileTheOnlyConsumerIsAbsent) {
+  const Member& gateway = member(kNsPerMs);
+  for (const bool is_stalled : {false, true}) {
+    SCOPED_TRACE(is_stalled);
+    succeeded_ = 0;
+    const std::uint64_t refused_before = count(gateway, Counter::kRefusedStalled);
+    engine(gateway).set_absent(true);
+    engine(gateway).set_stalled(is_stalled);
+    for (const std::size_t bytes : {1U, 5000U})
+      ask(capability_, 0, bytes);
+    run(20 * kNsPerSecond);
+    EXPECT_EQ(succeeded_ + failures_.size(), 0U);
+    EXPECT_LT(count(gateway, Counter::kRefusedStalled) - refused_before, 200U);
+    engine(gateway).set_absent(false);
+    engine(gateway).set_stalled(false);
+    run(kNsPerSecond);
+    EXPECT_EQ(succeeded_, 2U);
+  }
+  EXPECT_EQ(gateway.begun, 4U);
+}
+
+TEST_F(ServingTest, SendsPassAReplicaWhoseConsumerIsAbsent) {
+  engine(member(kNsPerMs)).set_absent(true);
+  const Member& present = member(kNsPerMs);
+  for (int i = 0; i < 20; ++i)
+    ask(capability_, 0);
+  run(2 * kNsPerSecond);
+  EXPECT_EQ(succeeded_, 20U);
+  EXPECT_EQ(present.begun, 20U);
+}
+
 TEST_F(ServingTest, AReplyToARequesterThatIsGoneIsCounted) {
   const Member& late = member(100 * kNsPerMs);
   ask(capability_);

@@ -58,6 +58,8 @@ void Gatekeeper::handle_offer(Peer& peer, const Received& in, OfferView frame,
   }
   if ((is_to_capability || history.policy.needs_free_slot) &&
       (in.envelope.flags & message_flag::kAllMembers) == 0) {
+    if (is_absent_ && is_to_capability && !is_request(frame))
+      return transport_.refusals().postpone(peer.id(), frame, Counter::kRefusedStalled);
     const Admission::Verdict verdict = judge_offer(peer, in, frame, now_ns);
     if (!Admission::takes(verdict)) return;
     history.accepted_offers.add(verdict == Admission::Verdict::kMayWait, now_ns);
@@ -110,11 +112,12 @@ void Gatekeeper::refuse_occupied(const Peer& peer, MessageView frame, std::uint6
 }
 
 // A sender keeps waiting, because the consumer may only be blocked. A publisher has other
-// subscribers, so it treats this one like any that is full.
+// subscribers, so it treats this one like any that is full. Neither gets a ticket, which would ask
+// for the message all the same.
 void Gatekeeper::refuse_for_absent(const Peer& peer, FragmentView frame) {
-  const bool is_record = frame.has_records() || frame.is_single_record();
-  transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedStalled,
-                               is_record ? 0 : busy_type::kKeepsTurn);
+  if (!frame.has_records() && !frame.is_single_record())
+    return transport_.refusals().postpone(peer.id(), frame, Counter::kRefusedStalled);
+  transport_.refusals().refuse(peer.id(), frame, RefuseReason::kBusy, Counter::kRefusedStalled);
 }
 
 void Gatekeeper::handle_returned_ticket(Peer& peer, std::uint64_t transfer) {

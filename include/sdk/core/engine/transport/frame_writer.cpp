@@ -115,6 +115,7 @@ void FrameWriter::write_refusal(const Refusal& refusal, Datagram& out, std::uint
   frame.set_refused_packet(refusal.packet);
   frame.set_detail(refusal.type);
   frame.set_reason(refusal.reason);
+  if (refusal.is_at_work) frame.mark_at_work();
 }
 
 [[gnu::always_inline]] inline std::optional<Sender::Piece> FrameWriter::next_fragment(

@@ -13,6 +13,13 @@ void Refusals::refuse(const Id& to, FrameView frame, RefuseReason reason) {
          reason == RefuseReason::kBusy ? Counter::kRefusedFull : Counter::kRefusedOther);
 }
 
+void Refusals::postpone(const Id& to, FrameView frame, Counter counter) {
+  tally_.count(counter);
+  Refusal refusal = refusal_of(to, frame, RefuseReason::kBusy);
+  refusal.is_at_work = true;
+  if (!is_full()) push(refusal);
+}
+
 void Refusals::supersede(const Id& to, FrameView frame, std::uint64_t later_incarnation) {
   tally_.count(Counter::kRefusedOther);
   Refusal refusal = refusal_of(to, frame, RefuseReason::kSuperseded);

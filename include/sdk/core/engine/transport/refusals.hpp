@@ -19,7 +19,8 @@ struct Refusal {
   std::uint32_t heard = 0;   // the low half of the incarnation of `to`
   std::uint32_t packet = 0;  // the refused packet, or 0 if an offer is refused
   RefuseReason reason = RefuseReason::kNone;
-  std::uint16_t type = 0;  // a busy_type or a denied_type
+  std::uint16_t type = 0;   // a busy_type or a denied_type
+  bool is_at_work = false;  // See BusyAnswer.
 };
 
 inline Refusal refusal_of(const Id& to, FrameView frame, RefuseReason reason,
@@ -41,6 +42,8 @@ class Refusals {
               std::uint16_t type = 0);
   // Counts the refusal as kRefusedFull if the reason is kBusy, and otherwise as kRefusedOther.
   void refuse(const Id& to, FrameView frame, RefuseReason reason);
+  // Refuses a frame as kBusy without a ticket, so that its sender backs off, but does not give up.
+  void postpone(const Id& to, FrameView frame, Counter counter);
   // Refuses a frame whose sender is not authorised, and counts it as kRefusedCaller. `why` is a
   // denied_type. The reason is kDenied, or kNoKey for plaintext, which older releases understand.
   void deny(const Id& to, FrameView frame, std::uint16_t why);
