@@ -243,8 +243,10 @@ void FrameClient::on_end(const Failure& failure) {
 void FrameClient::keep_alive() {
   const std::uint64_t now = pool_.clock().now_ns();
   if (is_closed()) return;
-  if (now >= heard_ns_ + kSilentNs)
-    return close(refused(Refusal::kSilent, "no frame was received for 30 s"), CloseCode::kPolicy);
+  if (now >= heard_ns_ + kSilentNs) {
+    return close(refused(Refusal::kSilent, "no frame was received from this client for 30 s"),
+                 CloseCode::kPolicy);
+  }
   if (now >= sent_ns_ + kAliveNs) send(Kind::kAlive, 0);
   alive_timer_.at(std::min(sent_ns_ + kAliveNs, heard_ns_ + kSilentNs));
 }

@@ -87,6 +87,8 @@ TEST_F(GatewayConfirmations, SendsFailAsUndeliveredIfTheClientNeverReturns) {
   send("@web/a");
   wait(26'000);
   ASSERT_TRUE(receiver_->closed);
+  ASSERT_FALSE(receiver_->got.empty());
+  EXPECT_THAT(receiver_->got.back().json, HasSubstr("from this client for 30 s"));
   receiver_.reset();
   wait(15'000);
   ASSERT_EQ(sender_.got.size(), 2U);
