@@ -1,6 +1,7 @@
 #include <spdlog/spdlog.h>
 #include <asio/post.hpp>
 
+#include "controlplane/api/services/capacities.hpp"
 #include "controlplane/app/impl.hpp"
 
 namespace sluice::controlplane {
@@ -409,7 +410,10 @@ Status ControlPlane::Impl::start_servers() {
          [this] { return log->lost(); }, [this] { return persistence->info(); },
          [this] { return images->manager().info(); }, cluster_parts, rules->manager(), wanted,
          &dead_letters->letters, [this] { return pauses.longest_ns(); },
-         [this] { return health_watch->problems(); }, call_stats.get(), &job_link->monitor()},
+         [this] { return health_watch->problems(); }, call_stats.get(), &job_link->monitor(),
+         [this, wanted] {
+           return measure_capacities({registry, tenants, groups->book(), *wanted});
+         }},
         [this](const std::function<void()>& work) { ControlThread(io).run(work); });
     if (!exporter) return fail(std::move(exporter.error()), "metrics");
     metrics = std::move(*exporter);

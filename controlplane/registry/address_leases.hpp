@@ -15,9 +15,10 @@ class AddressLeases {
  public:
   virtual ~AddressLeases() = default;
   // Allows the agents of this tenant to send to the expression, and returns for how many seconds
-  // this is valid. Errors: kExhausted; kUnavailable.
+  // this is valid. `agent` is the one that asks, or nil if it is not registered at this router.
+  // Errors: kExhausted; kUnavailable.
   virtual Result<std::uint32_t> lease(const Expression& expression, std::uint16_t tenant,
-                                      std::uint64_t now_ns) = 0;
+                                      std::uint64_t now_ns, const Id& agent) = 0;
   // Visits this router's agents of these tenants that have the address, some of them twice, until
   // `visit` returns false.
   virtual void for_each_agent(const Id& address, std::span<const std::uint16_t> tenants,

@@ -10,8 +10,6 @@
 #include "controlplane/registry/inband_request.hpp"
 #include "controlplane/registry/registration_steps.hpp"
 #include "sluice/base/clock.hpp"
-#include "sluice/base/stand_in.hpp"
-#include "sluice/base/traits.hpp"
 
 namespace sluice::controlplane {
 
@@ -231,12 +229,13 @@ InBand::Outcome InBand::do_register(const Request& request) {
     if (outcome->asks) outcome->asks->is_arriving = body.arriving();
     return *std::move(outcome);
   }
-  keep_draining(request, body.name(), capabilities);
-  return grant(request, body, capabilities, standby);
+  const bool inherits_drain = keep_draining(request, body, capabilities);
+  return grant(request, body, capabilities, standby, inherits_drain);
 }
 
 InBand::Outcome InBand::grant(const Request& request, const agent::Register& body,
-                              std::span<const std::string> capabilities, bool standby) {
+                              std::span<const std::string> capabilities, bool standby,
+                              bool inherits_drain) {
   // These are kept for the same reason as the body.
   thread_local std::string reply_bytes;
   thread_local agent::RegisterReply reply;
@@ -286,6 +285,7 @@ InBand::Outcome InBand::grant(const Request& request, const agent::Register& bod
   const bool is_new = granted->fresh || granted->moved || granted->role || has_restarted;
   outcome.accepted = is_new ? Accepted::kNewAgent : Accepted::kRenewal;
   describe(request, body.name(), standby, *granted, outcome);
+  if (inherits_drain) report_inherited_drain(who.id, body.name(), outcome);
   return outcome;
 }
 
@@ -318,24 +318,6 @@ InBand::Outcome InBand::request_list(const Request& request, const std::string& 
   reply.set_wanted_list(digest);
   reply.set_wanted_offset(static_cast<std::uint32_t>(*offset));
   return {reply_to(request, MessageType::kRegisterReply, reply.SerializeAsString()), {}};
-}
-
-// An agent that an operator is draining is unaware of this, and its request must not end the
-// draining.
-void InBand::keep_draining(const Request& request, const std::string& name,
-                           std::vector<std::string>& capabilities) const {
-  const Id replica = replica_id(request.envelope.source, name);
-  auto held = registry_.agents().find(request.envelope.source);
-  if (held == kNoIndex && replica != request.envelope.source)
-    held = registry_.agents().find(replica);
-  const bool is_drained =
-      held != kNoIndex
-          ? is_draining(registry_.agents(), held)
-          : others_ != nullptr && others_->is_drained(replica, request.envelope.tenant.get());
-  if (is_drained && std::ranges::find(capabilities, kDrainingName) == capabilities.end()) {
-    capabilities.emplace_back(kDrainingName);
-    std::ranges::sort(capabilities);
-  }
 }
 
 // Writes the line for the log if a registration has changed something.

@@ -49,9 +49,11 @@ std::optional<InBand::Outcome> InBand::lease_address(const Request& request,
   if (!expression) return refuse(request, agent::BAD_REQUEST, expression.error().message());
   if (expression->is_name()) return std::nullopt;
   const std::uint16_t tenant = request.envelope.tenant.get();
+  const Id& asker = request.envelope.source;
+  const Id holder = registry_.agents().find(asker) == kNoIndex ? Id{} : asker;
   Result<std::uint32_t> lease_s;
   registry_.directory.admission().shares().time.run(tenant, [&] {
-    lease_s = addresses_.lease(*expression, tenant, request.now.monotonic_ns);
+    lease_s = addresses_.lease(*expression, tenant, request.now.monotonic_ns, holder);
     if (!lease_s) return;
     resolver.add_address(expression->id(), *lease_s, addresses_, registry_.agents(), is_available_);
   });

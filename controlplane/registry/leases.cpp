@@ -170,6 +170,13 @@ Result<Leases::Granted> Leases::register_agent(const Registration& request, Time
                  .displaced = take_endpoint(number, request.incarnation != 0, now)};
 }
 
+bool Leases::is_other_program(const Agent& agent, std::uint64_t incarnation,
+                              const Endpoint& from) const {
+  const Lease* lease = find(agent);
+  if (lease == nullptr || incarnation == 0) return false;
+  return lease->program == 0 ? agent.endpoint != from : lease->program != program_of(incarnation);
+}
+
 // Enters the lease under its agent's endpoint, and removes the agents that cannot be there, too.
 std::vector<Id> Leases::take_endpoint(std::uint32_t lease, bool is_exclusive, Time now) {
   constexpr std::size_t kMostAtOnce = 256;  // the next heartbeat removes more

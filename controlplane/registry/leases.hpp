@@ -149,6 +149,9 @@ class Leases final : private RegistryObserver {
   void end_short(const Agent& agent, Time now) {
     leases_[agent.lease].told_s = static_cast<std::uint32_t>(now.realtime_ns / 1'000'000'000);
   }
+  // Returns whether a registration comes from another program than the agent's last one. The store
+  // does not have the program, so the endpoint decides for a restored lease.
+  bool is_other_program(const Agent& agent, std::uint64_t incarnation, const Endpoint& from) const;
   // Whether the policy has changed so that the agent must get another duration.
   bool is_outdated(const Lease& lease) const {
     return granted(lease.is_chosen ? lease.granted_s : 0) != lease.granted_s;

@@ -7,6 +7,7 @@
 #include "controlplane/registry/credentials/lease_sweep.hpp"
 #include "controlplane/registry/departures.hpp"
 #include "controlplane/registry/directory.hpp"
+#include "controlplane/registry/inherited_drains.hpp"
 #include "controlplane/registry/leases.hpp"
 #include "controlplane/registry/other_routers.hpp"
 #include "controlplane/registry/revocations.hpp"
@@ -19,6 +20,7 @@ namespace sluice::controlplane {
 struct Registry {
   explicit Registry(const SipKey& key) : directory(key), leases(directory, departures, key) {
     directory.observe(unusable);
+    directory.observe(inherited_drains);
   }
 
   const AgentTable& agents() const { return directory.agents(); }
@@ -49,6 +51,7 @@ struct Registry {
   Contacts contacts;
   UnusableAgents unusable;
   Directory directory;
+  InheritedDrains inherited_drains{directory.agents()};
   Departures departures{directory};
   Leases leases;
   LeaseSweep sweep{*this};

@@ -97,6 +97,15 @@ std::uint64_t time_after(const Revocation* known, const Revocations::Order& orde
   return known == nullptr ? order.now_ns : std::max(order.now_ns, known->time_ns + 1);
 }
 
+// Returns how many revocations a tenant may have in force after this request.
+std::size_t limit_for(const std::vector<Revoked>& all) {
+  constexpr unsigned kAnyService = 1U << 2;
+  const auto is_wide = [](const Revoked& one) { return (one.shape & kAnyService) != 0; };
+  if (std::ranges::all_of(all, is_wide))
+    return Revocations::kMostInForce + 2 * Revocations::kReserve;
+  return Revocations::kMostInForce + (all.size() == 1 ? Revocations::kReserve : 0);
+}
+
 }  // namespace
 }  // namespace revocations
 
@@ -189,22 +198,20 @@ Status Revocations::revoke(const std::vector<Revoked>& all, const Order& order) 
   Lookup& lookup = tenants_[order.tenant];
   std::set<std::string_view> texts;
   std::size_t more_in_force = 0;
-  std::size_t more_records = 0;
   for (const Revoked& revoked : all) {
     if (!texts.insert(revoked.text).second) continue;
     const Revocation* known = find(order.tenant, revoked.text);
     more_in_force += known == nullptr || !known->in_force ? 1 : 0;
-    more_records += known == nullptr ? 1 : 0;
   }
-  if ((more_in_force > 0 && lookup.in_force() + more_in_force > kMostInForce) ||
-      lookup.records + more_records > kMostRecords) {
+  if (more_in_force > 0 && lookup.in_force() + more_in_force > revocations::limit_for(all)) {
     over_limit_ += more_in_force;
-    return fail(ErrorCode::kExhausted,
-                fmt::format("tenant {} has {} revocations in force and {} undone ones; at most {} "
-                            "may be in force, and {} in all. Replace many names by a pattern, or "
-                            "change the tenant's key; then undo those that are no longer needed",
-                            order.tenant, lookup.in_force(), lookup.records - lookup.in_force(),
-                            kMostInForce, kMostRecords));
+    return fail(
+        ErrorCode::kExhausted,
+        fmt::format("tenant {} has {} revocations in force, and may have at most {}. A reserve "
+                    "allows {} more that are made one at a time, and as many patterns such as "
+                    "'ci/**'. Replace many names by such a pattern, or change the tenant's key; "
+                    "then undo the revocations that are no longer needed",
+                    order.tenant, lookup.in_force(), kMostInForce, kReserve));
   }
   // One second is left for the passes that are issued afterwards.
   const std::uint64_t voided_s = std::max(
@@ -218,6 +225,7 @@ Status Revocations::revoke(const std::vector<Revoked>& all, const Order& order) 
     record.user = revocations::user_of(order);
     set({order.tenant, revoked.text}, std::move(record));
   }
+  trim(order.tenant);
   return {};
 }
 
@@ -242,13 +250,21 @@ Status Revocations::undo(const std::vector<Revoked>& all, const Order& order) {
 Status Revocations::merge(const RevocationKey& key, Revocation record, std::uint64_t now_s) {
   const auto known = records_.find(key);
   if (known != records_.end() ? record <= known->second : record.has_ended(now_s)) return {};
-  if (known == records_.end() && tenants_[key.tenant].records >= kMostRecords) {
+  const Lookup& lookup = tenants_[key.tenant];
+  const bool needs_room = known == records_.end() && lookup.records >= kMostRecords;
+  // If this record were taken and dropped again, two routers would keep sending it to each other.
+  if (needs_room && !record.in_force && !lookup.undone.empty() &&
+      std::pair(record.time_ns, std::string_view(key.what)) < *lookup.undone.begin()) {
+    return {};
+  }
+  if (needs_room && lookup.undone.empty()) {
     ++over_limit_;
     return fail(ErrorCode::kExhausted,
                 fmt::format("the router cannot store more than {} revocations of tenant {}",
                             kMostRecords, key.tenant));
   }
   set(key, std::move(record));
+  trim(key.tenant);
   return {};
 }
 
@@ -257,6 +273,9 @@ bool Revocations::note_end(std::uint16_t tenant, std::uint64_t pass, std::uint64
   if (lookup == tenants_.end()) return false;
   const auto found = lookup->second.passes.find(pass);
   if (found == lookup->second.passes.end()) return false;
+  // Other routers ignore a record that has ended, but must learn that the pass cannot be renewed.
+  const std::uint64_t revoked_s = found->second->second.time_ns / kNsPerSecond;
+  if (ends_s <= revoked_s) ends_s = revoked_s + kKeptAfterEndS;
   if (found->second->second.ends_s >= ends_s) return true;
   Revocation record = found->second->second;
   record.ends_s = ends_s;
@@ -316,6 +335,13 @@ void Revocations::set(const RevocationKey& key, Revocation record) {
     observer(at->first, &at->second);
 }
 
+// All routers drop the same records. At worst, one that was away brings an old revocation back.
+void Revocations::trim(std::uint16_t tenant) {
+  const Lookup& lookup = tenants_[tenant];
+  while (lookup.records > kMostRecords && !lookup.undone.empty())
+    erase(records_.find({tenant, std::string(lookup.undone.begin()->second)}));
+}
+
 void Revocations::erase(Records::const_iterator at) {
   withdraw(*at);
   const auto erased = records_.extract(at);
@@ -329,6 +355,7 @@ void Revocations::enter(const Record& record) {
   ++lookup.records;
   sums_[bucket_of(key)] += revocations::hash_of(record);
   if (value.ends_s != 0) ending_.emplace(value.ends_s, key);
+  if (!value.in_force) lookup.undone.emplace(value.time_ns, key.what);
   const auto revoked = Revoked::parse(key.what);
   if (!value.in_force || !revoked) return;
   ++in_force_;
@@ -349,6 +376,7 @@ void Revocations::withdraw(const Record& record) {
   --lookup.records;
   sums_[bucket_of(key)] -= revocations::hash_of(record);
   if (value.ends_s != 0) ending_.erase({value.ends_s, key});
+  if (!value.in_force) lookup.undone.erase({value.time_ns, key.what});
   const auto revoked = Revoked::parse(key.what);
   if (!value.in_force || !revoked) return;
   --in_force_;

@@ -74,7 +74,11 @@ struct Presented {
 class Revocations {
  public:
   static constexpr std::size_t kMostInForce = 100'000;  // of a tenant; limits revoke()
-  // Including undone ones. Leaves room for uniting the records of routers that were apart.
+  // Beyond that, there is this much room for revocations that come one at a time, as for a leak,
+  // and as much again for patterns that cover many services and so let an operator make room.
+  static constexpr std::size_t kReserve = 10'000;
+  // Including undone ones, of which the oldest give way at this limit. Leaves room for uniting the
+  // records of routers that were apart.
   static constexpr std::size_t kMostRecords = 4 * kMostInForce;
   static constexpr std::size_t kMostUserBytes = 128;
   // A router that is away for longer brings an undone revocation back.
@@ -112,7 +116,7 @@ class Revocations {
   // Undoes all or, with kNotFound, none. Succeeds for what has been undone before.
   Status undo(const std::vector<Revoked>& all, const Order& order);
   // Takes a checked record of the store or of another router if it is greater than the known one.
-  // kExhausted: the tenant has kMostRecords.
+  // kExhausted: the tenant has kMostRecords in force.
   Status merge(const RevocationKey& key, Revocation record, std::uint64_t now_s);
   // Lets the record of a pass end with it. An id alone does not tell when that is. Returns whether
   // the pass is revoked.
@@ -149,6 +153,7 @@ class Revocations {
     std::unordered_map<std::uint64_t, const Record*> passes;
     std::unordered_multimap<Id, const Record*, IdHash> agents;  // by id and by name: two records
     std::unordered_map<std::string_view, const Record*> patterns;
+    std::set<std::pair<std::uint64_t, std::string_view>> undone;  // by Revocation::time_ns
     std::array<std::uint32_t, 16> shapes{};  // number of patterns by Revoked::shape
     std::size_t records = 0;                 // including undone ones
     std::uint64_t voided_s = 0;              // the latest Revocation::issued_s
@@ -160,6 +165,7 @@ class Revocations {
 
   const Revocation* find(std::uint16_t tenant, const std::string& what) const;
   void set(const RevocationKey& key, Revocation record);
+  void trim(std::uint16_t tenant);
   void erase(Records::const_iterator at);
   void enter(const Record& record);
   void withdraw(const Record& record);

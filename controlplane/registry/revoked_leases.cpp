@@ -33,13 +33,21 @@ Revocations::Order after_known_passes(Revocations::Order order, const Credential
   return order;
 }
 
+bool is_revoked_for_all(const Revocations& revocations, const Credential& pass) {
+  if (revocations.in_force() == 0) return false;
+  const std::string name = std::string(pass.service) + "/*";
+  return revocations.check(presented_by(pass, Id{}, name)).record != nullptr;
+}
+
 RevokedLeases::RevokedLeases(Registry& registry, std::function<void()> wake)
     : registry_(registry), wake_(std::move(wake)) {
   registry.revocations.observe([this](const RevocationKey& key, const Revocation* record) {
     if (record == nullptr) return;
     if (const auto what = Revoked::parse(key.what); what && what->kind == Revoked::Kind::kPass) {
+      const bool is_short =
+          record->has_ended(record->time_ns / kNsPerSecond + PassHistory::kShortS);
       registry_.leases.credentials().history().note_revocation(
-          {record->time_ns, key.tenant, what->pass, record->in_force});
+          {record->time_ns, key.tenant, what->pass, record->in_force, is_short});
     }
     if (!record->in_force) return;
     note(key);
@@ -111,7 +119,9 @@ void RevokedLeases::work(Time now) {
       registry_.sweep.end(Denial::kRevoked, agent.id, now);
   }
   if (reviewed_ || owes_review_ || !agents_.empty()) return wake();
-  if (std::exchange(needs_search_, false)) {
+  if (needs_search_) {
+    learn_ends();
+    needs_search_ = false;  // The search also covers the records that have just changed.
     search();
     ++searches_begun_;
   }
@@ -129,6 +139,16 @@ void RevokedLeases::continue_review() {
   for (std::uint32_t n = 0; n < LeaseSweep::kEndedAtOnce && at != records.end(); ++n, ++at)
     if (at->second.in_force) note(at->first);
   reviewed_ = at == records.end() ? std::nullopt : std::optional(at->first);
+}
+
+// An id does not tell when its pass expires. The search finds that out for passes with agents.
+void RevokedLeases::learn_ends() {
+  const PassHistory& history = registry_.leases.credentials().history();
+  for (const auto& [key, entry] : history.entries())
+    registry_.revocations.note_end(key.tenant, key.id, key.expires_s);
+  // Noting an end changes only the history's list of revocations.
+  for (const auto& [pass, expiry] : history.expiries())
+    registry_.revocations.note_end(pass.tenant, pass.id, expiry.expires_s);
 }
 
 void RevokedLeases::search() {

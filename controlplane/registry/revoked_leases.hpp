@@ -22,6 +22,9 @@ namespace sluice::controlplane {
 // behind would otherwise let that pass escape a name or pattern.
 Revocations::Order after_known_passes(Revocations::Order order, const CredentialTable& known);
 
+// Returns whether a record voids the pass, whichever instance of its service uses it.
+bool is_revoked_for_all(const Revocations& revocations, const Credential& pass);
+
 class RevokedLeases {
  public:
   // `wake` must arrange for work() to be called soon.
@@ -45,6 +48,7 @@ class RevokedLeases {
   void note(const RevocationKey& key);
   void wake();
   void continue_review();
+  void learn_ends();
   void search();
   void tell_waiting();
   bool is_revoked_pass(const Credential& credential);

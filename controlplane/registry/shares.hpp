@@ -3,6 +3,7 @@
 // whatever the others do, and a tenant that is alone may use all. One thread.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -50,6 +51,10 @@ class SharedRoom : public TenantCounts {
     return fits(of(tenant), count);
   }
   bool anybody_may_take(std::uint64_t count) const { return fits(largest(), count); }
+  // Returns how much the tenant can have while the others keep what they have.
+  std::uint64_t limit_of(std::uint16_t tenant) const {
+    return std::max(of(tenant), (2 * most_ - (total() - of(tenant))) / 2);
+  }
 
  private:
   bool fits(std::uint64_t own, std::uint64_t count) const {
@@ -82,6 +87,16 @@ class Reserves {
     kept_ += kept_for(tenant) - before;
   }
   const TenantCounts& used() const { return used_; }
+  bool has_reserves() const { return part_ != 0; }
+  // Returns how much the tenant can have while the others keep what they have.
+  std::uint64_t limit_of(std::uint16_t tenant) const {
+    const std::uint64_t unreserved = capacity_ - std::min(capacity_, used_.total() + kept_);
+    return capacity_ == 0 ? 0 : used_.of(tenant) + kept_for(tenant) + unreserved;
+  }
+  // Returns whether two thirds of the table are in use or reserved.
+  bool is_tight() const {
+    return used_.total() != 0 && capacity_ != 0 && 3 * (used_.total() + kept_) >= 2 * capacity_;
+  }
 
  private:
   std::uint64_t kept_for(std::uint16_t tenant) const {

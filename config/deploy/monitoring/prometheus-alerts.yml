@@ -375,6 +375,24 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: The router is at or near its limit for agents, heartbeats or requests'
           description: 'Run `sluice status` on the router.'
+      - alert: SluiceNearCapacity
+        expr: 'max without (problem, level) (max_over_time(sluice_health_problem_details{problem="near_capacity"}[1m]))
+          > 0 or on (job, instance) max without (problem, level)
+          (max_over_time(sluice_health_problems{problem="near_capacity"}[1m])) > 0'
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}, table {{ $labels.table }}: A tenant needs 80 % of a quota, or of its share
+            of a table'
+          description: 'Run `sluice status` on the router. Remedy: `sluice status` names the table and the remedy.'
+      - alert: SluiceDrainInherited
+        expr: 'sluice_health_problems{problem="drain_inherited"} > 0'
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: A new process has taken the name of a drained replica, and is drained too'
+          description: 'Run `sluice status` on the router. Remedy: end the drain with `sluice agent drain --stop AGENT`,
+            or confirm it without --stop.'
       - alert: SluiceDeadAgentsStay
         expr: '(increase(sluice_lease_excuses_total[5m]) > 0) or on (job, instance)
           sluice_health_problems{problem="overload"} > 0'

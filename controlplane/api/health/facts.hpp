@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "calls.pb.h"
+#include "controlplane/api/health/capacity.hpp"
 #include "controlplane/api/health/job_facts.hpp"
 #include "controlplane/api/health/trends.hpp"
 #include "passes.pb.h"
@@ -131,7 +132,9 @@ struct Facts {
   std::string rules_fault;                      // why the content rules are not in use
 
   // Agents, and the programs beside the router.
-  api::ListPassesReply ending_passes;
+  api::ListPassesReply ending_passes;  // Those that matter most come first.
+  std::vector<Capacity> capacities;
+  std::vector<std::string> inherited_drains;  // names of agents
   api::ListTenantsReply tenants;  // only doctor asks for them, because they lead only to advice
   std::vector<GatewayPort> gateway_ports;  // at which a gateway should be
   GatewayFile gateway_file;

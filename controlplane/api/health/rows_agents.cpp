@@ -50,6 +50,31 @@ void near_limit(const Facts& facts, Found& found) {
       "limits.punts-per-second");
 }
 
+void near_capacity(const Facts& facts, Found& found) {
+  for (const Capacity& one : facts.capacities) {
+    if (!Use{{}, one.used, one.limit}.reaches(80)) continue;
+    found
+        .add(std::string(one.table),
+             fmt::format("tenant {} is at {} of its limit: {} of {}", one.tenant_name,
+                         percent_text(one.used, one.limit), with_commas(one.used),
+                         with_commas(one.limit)),
+             std::string(one.remedy))
+        .labels = {{"table", std::string(one.table)}};
+  }
+}
+
+void drain_inherited(const Facts& facts, Found& found) {
+  if (facts.inherited_drains.empty()) return;
+  const std::string& name = facts.inherited_drains.front();
+  const std::size_t others = facts.inherited_drains.size() - 1;
+  found.add("drain",
+            fmt::format("{} has restarted and is still drained, so it gets no new requests{}", name,
+                        others == 0 ? "" : fmt::format(" (and {} more)", others)),
+            fmt::format("sluice agent drain --stop {0}; or, to keep the drain: sluice agent drain "
+                        "{0}",
+                        name));
+}
+
 void overload(const Facts& facts, Found& found) {
   const std::uint64_t dropped = facts.status.renewals().dropped();
   if (dropped == 0) return;
@@ -170,6 +195,8 @@ void calls_in_clear(const Facts& facts, Found& found) {
 }
 
 constexpr Alert kNearLimits{.name = "SluiceNearAgentLimits", .after = "15m", .bridges_gaps = true};
+constexpr Alert kNearCapacity{
+    .name = "SluiceNearCapacity", .after = "15m", .labels = "table", .bridges_gaps = true};
 constexpr Alert kDeadAgentsStay{.name = "SluiceDeadAgentsStay",
                                 .after = "15m",
                                 .also = "increase(sluice_lease_excuses_total[5m]) > 0",
@@ -183,6 +210,13 @@ constexpr Row kRows[] = {
     {"near_limit", Severity::kNote, kNearLimits,
      "Agents are at 95 % of their limit, or heartbeats or requests at 80 %",
      "raise the limit", near_limit},
+    {"near_capacity", Severity::kNote, kNearCapacity,
+     "A tenant needs 80 % of a quota, or of its share of a table",
+     "`sluice status` names the table and the remedy", near_capacity},
+    {"drain_inherited", Severity::kNote, {"SluiceDrainInherited", "15m"},
+     "A new process has taken the name of a drained replica, and is drained too",
+     "end the drain with `sluice agent drain --stop AGENT`, or confirm it without --stop",
+     drain_inherited},
     {"overload", Severity::kHarms, kDeadAgentsStay,
      "Requests and heartbeats are dropped because the control plane is overloaded",
      "no action is needed if many agents have just started; otherwise `sluice drops` names the "

@@ -30,6 +30,22 @@
 
 namespace sluice::controlplane {
 
+namespace {
+
+Family capacity_ratios(const std::vector<health::Capacity>& capacities) {
+  std::map<std::string_view, double> highest;
+  for (const health::Capacity& one : capacities)
+    highest[one.table] = std::max(highest[one.table], one.ratio());
+  Family ratios("sluice_capacity_used_ratio",
+                "Part of a quota or of a share of a table that is needed, for the fullest tenant",
+                Kind::kGauge);
+  for (const auto& [table, ratio] : highest)
+    ratios.add(ratio, {{"table", std::string(table)}});
+  return ratios;
+}
+
+}  // namespace
+
 std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sources) {
   Families families;
   for (const auto& row : kOwnRows) {
@@ -43,6 +59,7 @@ std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sourc
     agents.add(static_cast<double>(count), {{"origin", std::string(to_string(kind))}});
   }
   agents.into(families);
+  if (sources.capacities) capacity_ratios(sources.capacities()).into(families);
   collect_credentials(sources, families);
   collect_rules(sources.rules, families);
   if (sources.jobs != nullptr) collect_jobs(sources.jobs->report(), families);

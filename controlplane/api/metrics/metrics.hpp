@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "controlplane/api/health/capacity.hpp"
 #include "controlplane/api/health/table.hpp"
 #include "controlplane/cluster/replication/cluster_parts.hpp"
 #include "controlplane/delivery/dead_letters/dead_letters.hpp"
@@ -55,6 +56,7 @@ struct MetricSources {
   std::function<health::Findings()> problems = {};  // waits for the control thread
   const calls::CallStats* calls = nullptr;          // null only in tests
   const JobMonitor* jobs = nullptr;                 // likewise
+  std::function<std::vector<health::Capacity>()> capacities = {};
 };
 
 std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sources);

@@ -464,6 +464,7 @@ grpc::Status CapabilityService::Drain(grpc::ServerContext*, const api::DrainAgen
     const auto changed = subsystems_.registry.directory.set_capability(
         slot, std::string(kDrainingName), !request->stop());
     if (!changed) return std::unexpected(changed.error());
+    subsystems_.registry.inherited_drains.confirm(*id);
     reply->set_id(bytes_of(*id));
     reply->set_name(std::string(agents.at(slot).name_view()));
     reply->set_draining(!request->stop());

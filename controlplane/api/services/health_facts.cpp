@@ -9,8 +9,10 @@
 #include <vector>
 
 #include "controlplane/api/jobs/job_link.hpp"
+#include "controlplane/api/services/capacities.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/passes_service.hpp"
+#include "controlplane/delivery/capabilities/capability.hpp"
 #include "controlplane/delivery/rules/rule_manager.hpp"
 #include "controlplane/registry/inband.hpp"
 #include "controlplane/registry/registry.hpp"
@@ -199,6 +201,17 @@ std::string rules_fault(const RuleManager& rules) {
   return text;
 }
 
+// A standby's first router reports it.
+std::vector<std::string> inherited_drains(const Registry& registry) {
+  std::vector<std::string> names;
+  for (const Id& id : registry.inherited_drains.all()) {
+    const Agent& agent = registry.agents().at(registry.agents().find(id));
+    if (!agent.waits)
+      names.push_back(agent.name_view().empty() ? to_string(id) : std::string(agent.name_view()));
+  }
+  return names;
+}
+
 }  // namespace
 }  // namespace facts_of
 
@@ -232,9 +245,13 @@ health::Trends::Sample sample_health(const Subsystems& subsystems) {
 void fill_facts(const Subsystems& subsystems, health::Facts& facts) {
   facts.agents_ahead_ns = subsystems.inband.credentials().wrong_times().ahead_ns;
   facts.logs.push_back({"control plane", subsystems.runtime.log_waits_ns()});
-  api::ListPassesRequest ending;
-  ending.set_ending(true);
-  list_passes(subsystems, ending, facts.ending_passes);
+  list_ending_passes(subsystems.registry, subsystems.tenants, realtime_ns() / kNsPerSecond,
+                     facts.ending_passes);
+  if (subsystems.selectors != nullptr) {
+    facts.capacities = measure_capacities({subsystems.registry, subsystems.tenants,
+                                           subsystems.capabilities.book(), *subsystems.selectors});
+  }
+  facts.inherited_drains = facts_of::inherited_drains(subsystems.registry);
   for (const config::Tenant& tenant : subsystems.runtime.config().tenants)
     if (tenant.readable_for_rules) facts.readable_for_rules.push_back(tenant.name);
   // Without a dataplane, all that follows is only an effect of that.

@@ -11,6 +11,7 @@
 #include "config/tool_passes.hpp"
 #include "controlplane/api/jobs/job_link.hpp"
 #include "controlplane/api/services/convert.hpp"
+#include "controlplane/registry/credentials/ending_passes.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/tenants.hpp"
 #include "sluice/agent/pass.hpp"
@@ -204,74 +205,22 @@ grpc::Status reply_with(const Result<std::string>& text, api::CreatePassReply& r
   return grpc::Status::OK;
 }
 
-struct Listed {
-  Credential pass;
-  std::uint32_t agents = 0;
-  std::uint64_t idle_s = 0;
-};
+constexpr std::uint32_t kMostListed = 1000;
 
-bool is_ending(const Credential& pass, std::uint64_t now_s) {
-  return now_s >= agent::pass_warning_s(pass.issued_s, pass.expires_s);
-}
-
-// Whether the pass is neither revoked nor signed with a key that has been removed.
-bool is_accepted(const Subsystems& subsystems, const Credential& pass) {
-  const auto tenant = subsystems.tenants.find(pass.tenant);
-  const auto has_signed = [&](const std::string& key) {
-    return !key.empty() && agent::key_id(key_bytes(key)) == pass.key;
-  };
-  const agent::PassClaims claims{.tenant = pass.tenant,
-                                 .service = std::string(pass.service),
-                                 .id = pass.pass_id,
-                                 .issued_s = pass.issued_s};
-  return tenant != subsystems.tenants.end() &&
-         (has_signed(tenant->second.token_key) || has_signed(tenant->second.previous_token_key)) &&
-         revocation_of(subsystems.registry, claims) == nullptr;
-}
-
-// Adds the passes that expire soon and have no agent at the moment. Tenant 0 means all tenants.
-void add_idle(const Subsystems& subsystems, std::uint32_t tenant, std::uint64_t now_s,
-              std::vector<Listed>& listed) {
-  const CredentialTable& table = subsystems.registry.leases.credentials();
-  for (const auto& [key, entry] : table.history().entries()) {
-    const Credential pass{.kind = CredentialKind::kPass,
-                          .tenant = key.tenant,
-                          .key = entry.tenant_key,
-                          .pass_id = key.id,
-                          .issued_s = entry.issued_s,
-                          .expires_s = key.expires_s,
-                          .service = key.service};
-    if (tenant != 0 && pass.tenant != tenant) continue;
-    if (!is_ending(pass, now_s) || now_s >= pass.expires_s) continue;
-    if (table.leases_of(pass) == 0 && is_accepted(subsystems, pass))
-      listed.push_back({pass, 0, now_s - std::min(now_s, entry.used_s)});
-  }
-}
-
-}  // namespace
-}  // namespace pass_calls
-
-void list_passes(const Subsystems& subsystems, const api::ListPassesRequest& request,
-                 api::ListPassesReply& reply) {
-  constexpr std::uint32_t kMostListed = 1000;
-  const CredentialTable& table = subsystems.registry.leases.credentials();
-  const std::uint64_t now_s = realtime_ns() / kNsPerSecond;
-  const std::size_t most =
-      request.limit() == 0 ? kMostListed : std::min(request.limit(), kMostListed);
-  std::vector<pass_calls::Listed> listed;
+// Returns up to `query.most` passes with agents, the one that expires first at the front.
+std::vector<ListedPass> passes_in_use(const CredentialTable& table, const EndingQuery& query) {
+  std::vector<ListedPass> listed;
   for (const auto& [expires_s, number] : table.passes()) {
-    if (request.ending() && expires_s > now_s + agent::kLongestPassWarningS) break;
+    if (listed.size() == query.most) break;
     const Credential& pass = table.at(number);
-    if (pass.is_internal) continue;
-    if (request.tenant() != 0 && pass.tenant != request.tenant()) continue;
-    if (request.ending() && !pass_calls::is_ending(pass, now_s)) continue;
-    listed.push_back({pass, table.leases(number), 0});
-    if (listed.size() > most) break;
+    if (!pass.is_internal && (query.tenant == 0 || pass.tenant == query.tenant))
+      listed.push_back({pass, table.leases(number), 0});
   }
-  if (request.ending()) pass_calls::add_idle(subsystems, request.tenant(), now_s, listed);
-  std::ranges::stable_sort(listed, {}, [](const auto& each) { return each.pass.expires_s; });
-  reply.set_more(listed.size() > most);
-  listed.resize(std::min(listed.size(), most));
+  return listed;
+}
+
+void add_rows(const std::vector<ListedPass>& listed, std::uint64_t now_s,
+              api::ListPassesReply& reply) {
   for (const auto& [pass, agents, idle_s] : listed) {
     api::PassInUse& row = *reply.add_passes();
     row.set_id(agent::pass_id_text(pass.pass_id));
@@ -281,9 +230,34 @@ void list_passes(const Subsystems& subsystems, const api::ListPassesRequest& req
     row.set_expires_s(pass.expires_s);
     row.set_key(agent::key_id_text(pass.key));
     row.set_agents(agents);
-    row.set_ending(pass_calls::is_ending(pass, now_s));
+    row.set_ending(is_ending(pass, now_s));
     if (agents == 0) row.set_idle_s(idle_s);
   }
+}
+
+void list(const Subsystems& subsystems, const api::ListPassesRequest& request,
+          api::ListPassesReply& reply) {
+  if (request.tenant() > UINT16_MAX) return;
+  const std::size_t most =
+      request.limit() == 0 ? kMostListed : std::min(request.limit(), kMostListed);
+  const EndingQuery query{.tenant = static_cast<std::uint16_t>(request.tenant()),
+                          .now_s = realtime_ns() / kNsPerSecond,
+                          .most = most + 1};
+  auto listed = request.ending() ? ending_passes(subsystems.registry, subsystems.tenants, query)
+                                 : passes_in_use(subsystems.registry.leases.credentials(), query);
+  reply.set_more(listed.size() > most);
+  listed.resize(std::min(listed.size(), most));
+  std::ranges::stable_sort(listed, {}, [](const ListedPass& one) { return one.pass.expires_s; });
+  add_rows(listed, query.now_s, reply);
+}
+
+}  // namespace
+}  // namespace pass_calls
+
+void list_ending_passes(const Registry& registry, const Tenants& tenants, std::uint64_t now_s,
+                        api::ListPassesReply& reply) {
+  const EndingQuery query{.now_s = now_s, .most = pass_calls::kMostListed};
+  pass_calls::add_rows(ending_passes(registry, tenants, query), now_s, reply);
 }
 
 grpc::Status PassesService::Create(grpc::ServerContext*, const api::CreatePassRequest* request,
@@ -312,7 +286,7 @@ grpc::Status PassesService::Retire(grpc::ServerContext*, const api::RetirePassRe
 
 grpc::Status PassesService::List(grpc::ServerContext*, const api::ListPassesRequest* request,
                                  api::ListPassesReply* reply) {
-  control_.run([&] { list_passes(subsystems_, *request, *reply); });
+  control_.run([&] { pass_calls::list(subsystems_, *request, *reply); });
   return grpc::Status::OK;
 }
 

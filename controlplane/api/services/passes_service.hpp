@@ -8,9 +8,9 @@
 
 namespace sluice::controlplane {
 
-// Control thread.
-void list_passes(const Subsystems& subsystems, const api::ListPassesRequest& request,
-                 api::ListPassesReply& reply);
+// Lists the passes that expire soon, those that matter most at the front. Control thread only.
+void list_ending_passes(const Registry& registry, const Tenants& tenants, std::uint64_t now_s,
+                        api::ListPassesReply& reply);
 
 class PassesService final : public api::Passes::Service {
  public:

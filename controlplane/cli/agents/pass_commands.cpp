@@ -304,7 +304,7 @@ std::string render_list(const api::ListPassesReply& reply, const Paint& paint) {
                with_commas(pass.agents()), printable(pass.key()),
                end_text(pass.expires_s(), pass.ending(), paint)});
   }
-  return table.text(paint) + (reply.more() ? "there are more passes, which expire later\n" : "");
+  return table.text(paint) + (reply.more() ? "there are more passes than the list shows\n" : "");
 }
 
 }  // namespace

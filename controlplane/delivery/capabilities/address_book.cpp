@@ -75,15 +75,38 @@ void AddressBook::configure(const std::vector<std::pair<Expression, AddressUse>>
   }
 }
 
-Status AddressBook::admit(const Id& address, const AddressUse& use) const {
+Status AddressBook::admit(const Id& address, const AddressUse& use) {
   if (find(address, use.tenant, use.origin) != nullptr) return {};
   const std::uint32_t limit = limit_of_ ? limit_of_(use.tenant) : kDefaultLimit;
-  if (count_of(use.tenant) >= limit) {
+  if (needed_of(use.tenant) >= limit) {
     return fail(ErrorCode::kExhausted,
                 "tenant " + std::to_string(use.tenant) + " already has " + std::to_string(limit) +
                     " addresses, the maximum that tenants[].addresses allows");
   }
-  return journal_ == nullptr ? Status{} : journal_->ready();
+  if (auto ok = journal_ == nullptr ? Status{} : journal_->ready(); !ok) return ok;
+  while (count_of(use.tenant) >= limit)
+    release_oldest(use.tenant);
+  return {};
+}
+
+void AddressBook::release_oldest(std::uint16_t tenant) {
+  const Id address = holders_.abandoned().at(tenant).front();
+  [[maybe_unused]] const auto removed = remove(address, tenant, AddressOrigin::kAgent);
+}
+
+// The tenants take turns.
+void AddressBook::release_abandoned(WorkTime& time) {
+  constexpr std::size_t kMostAtOnce = 1024;
+  std::vector<std::uint16_t> tenants;
+  for (std::size_t released = 0; released < kMostAtOnce; ++released) {
+    if (tenants.empty()) {
+      for (const auto& [tenant, addresses] : holders_.abandoned())
+        if (time.allows(tenant)) tenants.push_back(tenant);
+      if (tenants.empty()) return;
+    }
+    time.run(tenants.back(), [&] { release_oldest(tenants.back()); });
+    tenants.pop_back();
+  }
 }
 
 Status AddressBook::put(const Expression& expression, const AddressUse& use) {
@@ -118,11 +141,13 @@ Status AddressBook::restore(const StoredAddress& stored, std::uint64_t now_ns) {
     return corrupt("its origin is invalid");
   }
   set(*expression, use);
+  if (use.origin == AddressOrigin::kAgent)
+    holders_.hold({use.tenant, stored.address}, {}, now_ns, use.expires_ns);
   return {};
 }
 
-Status AddressBook::lease(const Expression& expression, std::uint16_t tenant,
-                          std::uint64_t now_ns) {
+Status AddressBook::lease(const Expression& expression, std::uint16_t tenant, std::uint64_t now_ns,
+                          const Id& agent) {
   AddressUse use{.tenant = tenant,
                  .origin = AddressOrigin::kAgent,
                  .settings = {},
@@ -131,9 +156,21 @@ Status AddressBook::lease(const Expression& expression, std::uint16_t tenant,
   const auto at = addresses_.find(id);
   AddressUse* known =
       at == addresses_.end() ? nullptr : find_use(at->second.uses, tenant, AddressOrigin::kAgent);
-  if (known == nullptr) return put(expression, use);
-  known->expires_ns = use.expires_ns;
+  if (known != nullptr) {
+    known->expires_ns = use.expires_ns;
+  } else if (auto ok = put(expression, use); !ok) {
+    return ok;
+  }
+  if (holders_.hold({tenant, id}, agent, now_ns, use.expires_ns)) save(expression, use);
   return {};
+}
+
+// The store does not know the agents of an entry, so an abandoned one would return as needed.
+void AddressBook::agent_left(const Id& agent) {
+  for (const auto& [tenant, address] : holders_.agent_left(agent)) {
+    save(addresses_.at(address).expression,
+         {.tenant = tenant, .origin = AddressOrigin::kAgent, .settings = {}}, true);
+  }
 }
 
 void AddressBook::share(const Expression& expression, std::uint16_t tenant) {
@@ -148,7 +185,9 @@ Status AddressBook::remove(const Id& address, std::uint16_t tenant, AddressOrigi
   if (!has_no_choice(origin)) note_choice(at->second.expression.text());
   at->second.uses.erase(position_of(at->second.uses, tenant, origin));
   if (is_kept(origin) && --counts_[tenant] == 0) counts_.erase(tenant);
-  save(at->second.expression, {.tenant = tenant, .origin = origin, .settings = {}}, true);
+  const bool was_abandoned = origin == AddressOrigin::kAgent && holders_.erase({tenant, address});
+  if (!was_abandoned)
+    save(at->second.expression, {.tenant = tenant, .origin = origin, .settings = {}}, true);
   if (at->second.uses.empty()) addresses_.erase(at);
   tell(address);
   return {};
@@ -166,6 +205,7 @@ void AddressBook::forget(std::uint16_t tenant) {
 }
 
 void AddressBook::expire(std::uint64_t now_ns, WorkTime& time) {
+  holders_.set_time(now_ns);
   std::vector<std::pair<Id, std::uint16_t>> over;
   for (const auto& [id, booked] : addresses_) {
     for (const AddressUse& use : booked.uses)

@@ -2,7 +2,8 @@
 // An address is the canonical text of a name, pattern or expression (sluice/base/expression.hpp).
 // Names need no entry: every tenant can address the capabilities that agents offer. Entries come
 // from the configuration, from commands, and from agents that ask for an expression; an agent's
-// entries expire if it does not renew them. Control thread only; time is injected.
+// entries expire if it does not renew them, and give way earlier if it has left and room is short.
+// Control thread only; time is injected.
 #pragma once
 
 #include <cstdint>
@@ -12,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "controlplane/delivery/capabilities/address_holders.hpp"
 #include "controlplane/delivery/capabilities/address_journal.hpp"
 #include "controlplane/registry/shares.hpp"
 #include "sluice/base/expression.hpp"
@@ -87,8 +89,11 @@ class AddressBook {
   // Restores an entry that an earlier process stored. An agent's entry gets a full lease, so that
   // the agent has time to renew it. Error: kCorrupt.
   Status restore(const StoredAddress& stored, std::uint64_t now_ns);
-  // Records that an agent uses the expression for the next kLeaseSeconds.
-  Status lease(const Expression& expression, std::uint16_t tenant, std::uint64_t now_ns);
+  // Records that an agent uses the expression for the next kLeaseSeconds. If `agent` is not nil,
+  // call agent_left() when it leaves.
+  Status lease(const Expression& expression, std::uint16_t tenant, std::uint64_t now_ns,
+               const Id& agent = {});
+  void agent_left(const Id& agent);
   // Records that the tenant, which may be kAllTenants, uses the expression at other routers.
   void share(const Expression& expression, std::uint16_t tenant);
   // Removes an entry. kNotFound: there is no such entry.
@@ -98,6 +103,8 @@ class AddressBook {
   // Removes entries that were not renewed, as far as their tenants have time for it. Call it every
   // few seconds.
   void expire(std::uint64_t now_ns, WorkTime& time);
+  // Removes entries whose agents have all left, as far as their tenants have time for it.
+  void release_abandoned(WorkTime& time);
 
   const BookedAddress* find(const Id& address) const;
   const AddressUse* find(const Id& address, std::uint16_t tenant, AddressOrigin origin) const;
@@ -109,11 +116,16 @@ class AddressBook {
   // Returns whether these settings choose members differently from the default ones.
   bool has_policy(const Id& address, std::uint16_t tenant) const;
   std::size_t count_of(std::uint16_t tenant) const;
+  // Like count_of(), without the entries whose agents have all left.
+  std::size_t needed_of(std::uint16_t tenant) const {
+    return count_of(tenant) - holders_.abandoned_of(tenant);
+  }
   // Grows when entries of the configuration or of commands may have changed.
   std::uint64_t choices_version() const { return choices_version_; }
 
  private:
-  Status admit(const Id& address, const AddressUse& use) const;
+  Status admit(const Id& address, const AddressUse& use);
+  void release_oldest(std::uint16_t tenant);
   void set(const Expression& expression, const AddressUse& use);
   void note_choice(std::string_view address);
   void tell(const Id& address) const;
@@ -121,6 +133,7 @@ class AddressBook {
 
   std::map<Id, BookedAddress> addresses_;
   std::map<std::uint16_t, std::size_t> counts_;  // by tenant, without those of the configuration
+  AddressHolders holders_;
   std::function<void(const Id&)> changed_;
   std::function<void(std::string_view)> choosing_;
   std::function<std::uint32_t(std::uint16_t)> limit_of_;

@@ -7,7 +7,8 @@ namespace sluice::controlplane {
 CapabilityGroups::CapabilityGroups(Directory& directory, const Forwarding& forwarding,
                                    const Peers& peers, Programmer& programmer,
                                    const Tenants& tenants)
-    : programmer_(programmer),
+    : agents_(directory.agents()),
+      programmer_(programmer),
       shares_(directory.admission().shares()),
       small_(directory, forwarding, peers, programmer),
       any_size_({directory, forwarding, peers, programmer, tenants, book_, shares_}),
@@ -70,7 +71,7 @@ void CapabilityGroups::on_event(const link::Event& event) {
 }
 
 Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std::uint16_t tenant,
-                                              std::uint64_t now_ns) {
+                                              std::uint64_t now_ns, const Id& agent) {
   if (!is_any_size()) {
     return fail(ErrorCode::kUnavailable,
                 "the router's dataplane is older than its control plane and does not support "
@@ -82,7 +83,8 @@ Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std:
   if (auto ok = is_new ? shares_.time.check(tenant) : Status(); !ok)
     return std::unexpected(ok.error());
   if (!is_new || shares_.groups.may_take(tenant)) {
-    if (auto ok = book_.lease(expression, tenant, now_ns); !ok) return std::unexpected(ok.error());
+    if (auto ok = book_.lease(expression, tenant, now_ns, agent); !ok)
+      return std::unexpected(ok.error());
     // The agent may send to the address as soon as it has the answer.
     if (any_size_.settle(id, tenant)) return AddressBook::kLeaseSeconds;
     [[maybe_unused]] const auto removed = book_.remove(id, tenant, AddressOrigin::kAgent);
@@ -91,6 +93,12 @@ Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std:
               "tenant " + std::to_string(tenant) +
                   " has used up its share of the router's load-balancing groups; the rest is "
                   "reserved for other tenants (limits.reserved-percent)");
+}
+
+// Expressions of departed agents must not take the dataplane's groups from any tenant.
+void CapabilityGroups::release_abandoned() {
+  if (shares_.groups.is_tight() || shares_.slots.is_tight() || shares_.routes.is_tight())
+    book_.release_abandoned(shares_.time);
 }
 
 bool CapabilityGroups::has_policy(const Id& address, std::uint16_t tenant) const {

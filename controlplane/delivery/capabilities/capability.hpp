@@ -46,6 +46,7 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   // Call this every second or more often.
   void tick(std::uint64_t now_ns) {
     book_.expire(now_ns, shares_.time);
+    release_abandoned();
     shared_.catch_up();
     any_size_.tick(now_ns);
     failed_.tick(now_ns);
@@ -81,7 +82,7 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
 
   // These functions implement the interface AddressLeases, which describes them.
   Result<std::uint32_t> lease(const Expression& expression, std::uint16_t tenant,
-                              std::uint64_t now_ns) override;
+                              std::uint64_t now_ns, const Id& agent = {}) override;
   void for_each_agent(const Id& address, std::span<const std::uint16_t> tenants,
                       const std::function<bool(std::uint32_t slot)>& visit) const override {
     any_size_.for_each_agent(address, tenants, visit);
@@ -99,7 +100,10 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
 
  private:
   // These functions implement the interface RegistryObserver, which describes them.
-  void agent_removed(std::uint32_t slot) override { active_->agent_removed(slot); }
+  void agent_removed(std::uint32_t slot) override {
+    active_->agent_removed(slot);
+    book_.agent_left(agents_.at(slot).id);
+  }
   void member_added(std::uint32_t capability, std::uint32_t slot) override {
     active_->member_added(capability, slot);
   }
@@ -109,7 +113,9 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   void set_changed(std::uint32_t slot, std::uint32_t before, std::uint32_t after) override {
     active_->set_changed(slot, before, after);
   }
+  void release_abandoned();
 
+  const AgentTable& agents_;
   Programmer& programmer_;
   Shares& shares_;
   AddressBook book_;

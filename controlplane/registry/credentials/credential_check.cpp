@@ -12,6 +12,7 @@
 #include "config/jobs.hpp"
 #include "controlplane/registry/credentials/early_requests.hpp"
 #include "controlplane/registry/registry.hpp"
+#include "controlplane/registry/revoked_leases.hpp"
 #include "sluice/agent/hmac.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/agent/refusal.hpp"
@@ -476,7 +477,9 @@ void CredentialCheck::end_unsealed() {
 void CredentialCheck::tick(std::uint64_t realtime_ns) {
   state_->now_s = realtime_ns / kNsPerSecond;
   CredentialTable& table = registry_.leases.credentials();
-  table.history().tick(state_->now_s);
+  table.history().tick(state_->now_s, [this](const Credential& pass) {
+    return is_revoked_for_all(registry_.revocations, pass);
+  });
   if (table.take_restored()) review();
   if (table.passes().empty() || table.passes().begin()->first > state_->now_s ||
       registry_.sweep.is_running(Denial::kPassEnded)) {

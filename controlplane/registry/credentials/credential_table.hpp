@@ -25,7 +25,9 @@ class CredentialTable {
   // Like hold(), for a lease from the store, whose credential nobody has checked in this process.
   std::uint32_t hold_restored(const Credential& credential) {
     has_restored_ = true;
-    return hold(credential);
+    const std::uint32_t number = hold(credential);
+    if (credential.is_pass() && leases(number) == 1) history_.resume_use(credential);
+    return number;
   }
   void release(std::uint32_t number);
   // Gives a lease, which has `number` or kNoNumber, this credential. Returns whether it is another.

@@ -17,12 +17,15 @@ class PassHistoryFile {
   // Reads the file into `history`, and skips lines that are damaged.
   PassHistoryFile(const std::string& state_dir, PassHistory& history);
 
-  // Calls save() at most once a second.
+  // Calls save() at most once a second, or less often for a large history.
   void tick(std::uint64_t now_ns);
   // Starts a write if one is needed, and returns whether it was. The destructor waits for it.
   bool save();
 
  private:
+  struct Copy;
+
+  static std::string text_of(const Copy& copy);
   void write(const std::string& text);
 
   const std::string path_;

@@ -188,6 +188,42 @@ TEST_F(RevocationRecordsTest, AHundredThousandAreTheLimitOfATenant) {
   EXPECT_TRUE(is_void(pass("a/b/c/2", 99'000, kNowS)));
 }
 
+// Revokes passes with consecutive ids, and returns whether that was allowed.
+bool revoke_ids(Revocations& records, std::uint64_t first, std::uint64_t count) {
+  std::vector<Revoked> all;
+  for (std::uint64_t id = first; id < first + count; ++id)
+    all.push_back({.text = fmt::format("{:016x}", id), .pass = id, .agent = {}});
+  return records.revoke(all, order_at(kNowS)).has_value();
+}
+
+TEST_F(RevocationRecordsTest, ALeakAndAPatternFindRoomAtTheLimit) {
+  std::uint64_t next = Revocations::kMostInForce;
+  ASSERT_TRUE(revoke_ids(records_, 0, next));
+  revoke("acme/prod/web");
+  while (next < 2 * Revocations::kMostInForce && revoke_ids(records_, next, 1))
+    ++next;
+  EXPECT_EQ(records_.in_force(1), Revocations::kMostInForce + Revocations::kReserve);
+  revoke("ci/**");
+  ASSERT_TRUE(records_.undo(parsed({"0000000000000001", "0000000000000002"}), order_at(kNowS)));
+  EXPECT_TRUE(revoke_ids(records_, next, 1));
+}
+
+TEST_F(RevocationRecordsTest, TheOldestUndoneRecordsGiveWay) {
+  const auto merge_undone = [this](std::uint64_t id) {
+    return records_.merge({1, fmt::format("{:016x}", id)}, {.time_ns = id, .user = {}}, kNowS);
+  };
+  for (std::uint64_t id = 1; id <= Revocations::kMostRecords; ++id)
+    ASSERT_TRUE(merge_undone(id));
+  revoke("acme/prod/web");
+  EXPECT_TRUE(records_.merge({1, "a/b/c/1"}, {.time_ns = 1, .in_force = true, .user = {}}, kNowS));
+  EXPECT_EQ(records_.in_force(1), 2U);
+  EXPECT_EQ(records_.records().size(), Revocations::kMostRecords);
+  EXPECT_EQ(records_.records().begin()->first.what, "0000000000000003");
+  const std::uint64_t version = records_.version();
+  EXPECT_TRUE(merge_undone(1));
+  EXPECT_EQ(records_.version(), version) << "it must not be passed on";
+}
+
 class RevokedLeasesTest : public InBandTest {
  protected:
   RevokedLeasesTest() {
@@ -294,6 +330,33 @@ TEST_F(RevokedLeasesTest, APassEndsAllItsLeasesAndTellsItsEnd) {
   EXPECT_EQ(registry_.revocations.records().begin()->second.ends_s, now_s() + 500);
   EXPECT_EQ(revoked_.veto(pass_of(7, kNowS), id_of_name("a/b/c/9"), "a/b/c/9").value_or(""),
             "pass 0000000000000007 of a/b/c has been revoked");
+}
+
+TEST_F(RevokedLeasesTest, TheHistoryTellsTheEndOfAPassWithoutAgents) {
+  const auto end_of = [this](std::uint64_t id) {
+    return registry_.revocations.records().at({1, fmt::format("{:016x}", id)}).ends_s;
+  };
+  const std::uint64_t began_s = now_s();
+  // Each pass supersedes the one before.
+  for (std::uint64_t id = 1; id <= 3; ++id) {
+    lease("a/b/c/1", pass_of(id, kNowS));
+    ASSERT_TRUE(registry_.remove(id_of_name("a/b/c/1"), now()));
+    now_ns_ += kNsPerSecond;
+  }
+  revoke("0000000000000003");
+  const Revocation from_peer{.time_ns = now().realtime_ns, .in_force = true, .user = {}};
+  ASSERT_TRUE(registry_.revocations.merge({1, "0000000000000001"}, from_peer, now_s()));
+  revoke("0000000000000004");
+  run();
+  EXPECT_EQ(end_of(1), began_s + 500);
+  EXPECT_EQ(end_of(3), began_s + 502);
+  EXPECT_EQ(end_of(4), 0U) << "the router has never seen it";
+
+  now_ns_ += 1000 * kNsPerSecond;
+  inband_.credentials().tick(now().realtime_ns);
+  revoke("0000000000000002");
+  run();
+  EXPECT_EQ(end_of(2), now_s() + Revocations::kKeptAfterEndS) << "other routers must take it";
 }
 
 TEST_F(RevokedLeasesTest, APatternSparesLaterPassesOtherTenantsAndStaticAgents) {

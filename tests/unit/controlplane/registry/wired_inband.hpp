@@ -20,7 +20,7 @@ namespace sluice::controlplane {
 // Leases every expression, whose only member is the agent in slot 0.
 struct FakeAddresses final : AddressLeases {
   Result<std::uint32_t> lease(const Expression& expression, std::uint16_t tenant,
-                              std::uint64_t /*now_ns*/) override {
+                              std::uint64_t /*now_ns*/, const Id& /*agent*/) override {
     if (full) return fail(ErrorCode::kExhausted, "too many addresses");
     leased = expression.text() + " " + std::to_string(tenant);
     return 300U;
@@ -37,7 +37,8 @@ struct FakeAddresses final : AddressLeases {
 struct WiredInBand {
   static constexpr SipKey kTicketKey{7, 8};
 
-  WiredInBand(Registry& registry, const Tenants& tenants, const InBandOptions& options = {})
+  WiredInBand(Registry& registry, const Tenants& tenants, const InBandOptions& options = {},
+              AddressLeases* groups = nullptr)
       : selectors(
             registry, tenants, SipKey{1, 2},
             [](const store::WriteBatch&, const std::function<void(Status)>& done) { done({}); }, {},
@@ -55,7 +56,7 @@ struct WiredInBand {
                                             const Envelope& reply) { on_answer(beat, reply); }}),
         inband({.registry = registry,
                 .tenants = tenants,
-                .addresses = addresses,
+                .addresses = groups != nullptr ? *groups : addresses,
                 .selectors = messages,
                 .renewals = renewals,
                 .reports = reports,

@@ -16,6 +16,8 @@
 #include "controlplane/api/metrics/jobs.hpp"
 #include "controlplane/api/metrics/metrics.hpp"
 #include "controlplane/api/metrics/nics.hpp"
+#include "controlplane/api/services/capacities.hpp"
+#include "controlplane/delivery/capabilities/address_book.hpp"
 #include "controlplane/routing/host/kernel.hpp"
 #include "sluice/base/names.hpp"
 #include "tests/unit/controlplane/delivery/calls/reporting_router.hpp"
@@ -84,20 +86,23 @@ class MeasuredControlPlane {
   }
 
   std::vector<prometheus::MetricFamily> collect() const {
-    return collect_metrics({.registry = registry_,
-                            .forwarding = forwarding_,
-                            .next_hops = next_hops_,
-                            .inband = wired_.inband,
-                            .link = link_,
-                            .programmer = programmer_,
-                            .ports = {},
-                            .logs_lost = [] { return 0; },
-                            .store = [] { return StoreInfo{}; },
-                            .image = [] { return ImageManagerInfo{}; },
-                            .cluster = cluster_,
-                            .rules = rules_,
-                            .selectors = &selectors_,
-                            .dead_letters = &dead_letters_});
+    return collect_metrics(
+        {.registry = registry_,
+         .forwarding = forwarding_,
+         .next_hops = next_hops_,
+         .inband = wired_.inband,
+         .link = link_,
+         .programmer = programmer_,
+         .ports = {},
+         .logs_lost = [] { return 0; },
+         .store = [] { return StoreInfo{}; },
+         .image = [] { return ImageManagerInfo{}; },
+         .cluster = cluster_,
+         .rules = rules_,
+         .selectors = &selectors_,
+         .dead_letters = &dead_letters_,
+         .capacities =
+             [this] { return measure_capacities({registry_, tenants_, {}, selectors_}); }});
   }
 
  private:

@@ -121,5 +121,36 @@ TEST_F(AddressBookTest, NothingNewWhileTheDiskFails) {
   EXPECT_EQ(book.find(parse("a and b").id()), nullptr);
 }
 
+TEST_F(AddressBookTest, ExpressionsOfDepartedAgentsGiveWayAtTheLimit) {
+  book.set_limit([](std::uint16_t) { return 4U; });
+  const Id service = id_of_name("a/b/web/1");
+  const Id task = id_of_name("a/b/task/1");
+  const auto has = [this](const char* text) { return book.find(parse(text).id()) != nullptr; };
+  ASSERT_TRUE(book.lease(parse("a and shared"), 1, 0, service));
+  ASSERT_TRUE(book.lease(parse("a and unregistered"), 1, 0));
+  for (const char* text : {"a and shared", "a and unregistered", "a and own", "a and reused"})
+    ASSERT_TRUE(book.lease(parse(text), 1, 0, task));
+  EXPECT_FALSE(book.lease(parse("a and new"), 1, 0, service));
+  book.agent_left(task);
+  EXPECT_TRUE(has("a and own")) << "it stays while there is room";
+  EXPECT_EQ(book.needed_of(1), 2U);
+  EXPECT_EQ(stored.records.size(), 2U);
+  ASSERT_TRUE(book.lease(parse("a and reused"), 1, 0, service));
+  EXPECT_TRUE(book.lease(parse("a and new"), 1, 0, service));
+  EXPECT_FALSE(has("a and own"));
+  EXPECT_FALSE(book.lease(parse("a and more"), 1, 0, service));
+  EXPECT_EQ(book.count_of(1), 4U);
+  EXPECT_EQ(stored.records.size(), 4U);
+}
+
+TEST_F(AddressBookTest, AnExpressionWithManyAgentsStaysForTheLast) {
+  const auto agent = [](std::size_t number) { return id_of_name(std::to_string(number)); };
+  for (std::size_t number = 0; number <= AddressHolders::kMostHolders; ++number)
+    ASSERT_TRUE(book.lease(parse("a and b"), 1, 0, agent(number)));
+  for (std::size_t number = 0; number < AddressHolders::kMostHolders; ++number)
+    book.agent_left(agent(number));
+  EXPECT_EQ(book.needed_of(1), 1U);
+}
+
 }  // namespace
 }  // namespace sluice::controlplane

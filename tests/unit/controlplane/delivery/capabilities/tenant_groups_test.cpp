@@ -446,5 +446,22 @@ TEST_F(GroupBacklogTest, NoWaiterIsForgottenWhenAnOlderDataplaneConnects) {
   EXPECT_EQ(calls, 2);
 }
 
+TEST_F(TenantGroupsTest, ExpressionsOfDepartedAgentsLeaveTheGroupsToOtherTenants) {
+  shares().groups.configure(120, 25, kTenants);
+  join("a/b/c/four", {"gpu"}, 4);
+  join("a/b/c/five", {"gpu"}, 5);
+  join("a/b/c/task", {}, 4);
+  pump();
+  for (int i = 0; i < 90; ++i) {
+    const auto expression = Expression::parse("gpu and not task:" + std::to_string(i));
+    ASSERT_TRUE(capabilities_.lease(*expression, 4, now_ns_, id_of_name("a/b/c/task")));
+  }
+  capabilities_.tick(now_ns_);
+  EXPECT_EQ(capabilities_.book().count_of(4), 90U);
+  quit("a/b/c/task");
+  capabilities_.tick(now_ns_);
+  EXPECT_EQ(lease_many(5, 90), 90);
+}
+
 }  // namespace
 }  // namespace sluice::controlplane
