@@ -72,7 +72,7 @@ class SlowLinkTest : public testing::Test {
           replica.ping(peer, now.monotonic_ns);
       });
     }
-    questions_.set_round_trip(kSlowAtSender, at_sender().expected_round_trip_ns());
+    questions_.set_round_trip(kSlowAtSender, at_sender().distance_ns, at_sender().queueing_ns());
   }
 
   // Each agent stays for half a second.

@@ -249,7 +249,8 @@ void Audit::check(const FleetRouterStatus& status) {
                     status.router.name));
   }
   if (!status.obstacle.empty()) add(FindingKind::kObstacle, status, status.obstacle);
-  if (status.connected && !status.complete) {
+  // A router that is far behind compares its copy again and again, and check_lag() names the cause.
+  if (status.connected && !status.complete && status.our_lag_ns <= kBehindNs) {
     add(FindingKind::kIncomplete, status, "it has not sent all its agents yet");
   }
   if (status.missing > 0) {
@@ -275,7 +276,8 @@ void Audit::check_lag(const FleetRouterStatus& status) {
                     "connection from {} is too slow",
                     status.our_lag_ns / kNsPerSecond, status.router.name));
   }
-  if (status.behind_ns <= kBehindNs || (status.behind == 0 && status.our_lag_ns != 0)) return;
+  if (status.behind_ns <= kBehindNs || (status.behind == 0 && status.our_lag_ns > kBehindNs))
+    return;
   const std::uint64_t seconds = status.behind_ns / kNsPerSecond;
   add(FindingKind::kBehind, status,
       (status.behind == 0 ? fmt::format("it has been responding late for {} s", seconds)

@@ -379,7 +379,9 @@ void Replication::connected(const Id& id) {
 void Replication::received(const Id& id, const std::string& frame) {
   Peer& peer = peers_.at(id);
   if (!peer.connected) return;
-  if (auto ok = replica_.receive(peer.number, frame, now()); !ok) {
+  const auto time = now();
+  note_running(time.monotonic_ns);
+  if (auto ok = replica_.receive(peer.number, frame, time); !ok) {
     return refuse(peer, ok.error());
   }
   const Mirror& mirror = replica_.peer(peer.number).mirror;

@@ -235,6 +235,7 @@ class Replication final : public controlplane::OtherRouters,
   std::vector<Endpoint> choose_witnesses() const;
   void report_unreachable();
 
+  void note_running(std::uint64_t now_ns);
   bool have_all_responded(std::uint64_t since_ns);
   void measure_round_trip(std::uint64_t now_ns);
   void announce_round_trip(std::uint64_t now_ns);
@@ -282,6 +283,7 @@ class Replication final : public controlplane::OtherRouters,
   std::uint64_t due_ns_ = UINT64_MAX;  // when timer_ expires
   std::uint64_t settle_by_ns_ = 0;
   bool settled_ = false;
+  std::uint64_t running_ns_ = start_ns_;  // when the control thread was last seen to run
   std::uint64_t next_ping_ns_ = 0;
   std::uint64_t round_trip_ns_ = 0;
   std::uint64_t announced_round_trip_ns_ = 0;  // the shortest one that an agent may know

@@ -6,7 +6,15 @@
 
 namespace sluice::replication {
 
+// Runs with each tick, and before each frame, which may be handled first after a stall.
+void Replication::note_running(std::uint64_t now_ns) {
+  constexpr std::uint64_t kStallNs = 300 * kNsPerMs;
+  if (now_ns >= running_ns_ + kStallNs) replica_.note_stall(running_ns_, now_ns);
+  running_ns_ = std::max(running_ns_, now_ns);
+}
+
 void Replication::tick(std::uint64_t now_ns) {
+  note_running(now_ns);
   if (!settled_ && is_settled(now_ns)) {  // Some rosters may have waited for this.
     for (std::uint32_t number = 0; number < replica_.peers(); ++number)
       has_frames(number);
@@ -61,8 +69,8 @@ void Replication::measure_round_trip(std::uint64_t now_ns) {
     if (is_due || (peer.mirror.is_whole() && peer.round_trip.ns() == 0))
       replica_.ping(number, now_ns);
     if (peer.open) round_trip_ns_ = std::max(round_trip_ns_, peer.distance_ns);
-    finder_.set_round_trip(number, peer.expected_round_trip_ns());
-    handover_.set_round_trip(number, peer.expected_round_trip_ns());
+    finder_.set_round_trip(number, peer.distance_ns, peer.queueing_ns());
+    handover_.set_round_trip(number, peer.distance_ns + peer.queueing_ns());
   }
   handover_.set_round_trip(round_trip_ns_);
 }

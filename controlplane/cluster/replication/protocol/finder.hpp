@@ -130,8 +130,8 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   // Asks all connected routers for the result of their Parts::findings.
   void find_findings(std::function<void(FoundFindings)> done);
 
-  void set_round_trip(std::uint32_t router, std::uint64_t ns) {
-    questions_.set_round_trip(router, ns);
+  void set_round_trip(std::uint32_t router, std::uint64_t ns, std::uint64_t queueing_ns) {
+    questions_.set_round_trip(router, ns, queueing_ns);
   }
   // Call this for each new connection.
   void reset(std::uint32_t router) { questions_.reset(router); }

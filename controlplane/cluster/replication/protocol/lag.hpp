@@ -26,6 +26,10 @@ class Lag {
     }
     since_ns_ = 0;
   }
+  // Call this when this router itself has not run between these times.
+  void excuse(std::uint64_t from_ns, std::uint64_t now_ns) noexcept {
+    if (is_waiting()) since_ns_ += now_ns - std::min(now_ns, std::max(from_ns, since_ns_));
+  }
 
   bool is_waiting() const noexcept { return since_ns_ != 0; }
   std::uint64_t waited_ns(std::uint64_t now_ns) const noexcept {

@@ -37,8 +37,8 @@ class Questions {
   explicit Questions(Send send) : send_(std::move(send)) {}
 
   // Lengthens the waits for this router.
-  void set_round_trip(std::uint32_t router, std::uint64_t ns) {
-    routers_[router].set_round_trip(ns);
+  void set_round_trip(std::uint32_t router, std::uint64_t ns, std::uint64_t queueing_ns = 0) {
+    routers_[router].set_round_trip(ns, queueing_ns);
   }
   // Call this for a new connection, on which no earlier question will be answered.
   void reset(std::uint32_t router) { routers_.erase(router); }

@@ -95,6 +95,8 @@ class Replica {
   bool send(std::uint32_t peer, const Frame& frame);
   // Measures the peer's round trip and lag, unless a measurement is under way. Call it regularly.
   void ping(std::uint32_t number, std::uint64_t now_ns);
+  // Call this when this router has not run between these times, which is no peer's fault.
+  void note_stall(std::uint64_t from_ns, std::uint64_t now_ns);
   // Returns for how many batches the peer's confirmation is overdue.
   std::uint64_t behind(std::uint32_t number, std::uint64_t now_ns) const;
   void set_reached(std::uint32_t number, bool is_reached) {
@@ -158,10 +160,10 @@ class Replica {
       return !knows_rosters_and_pings || window.is_open(now_ns);
     }
     bool is_congested(std::uint64_t now_ns) const { return lag.ns(now_ns) != 0 || our_lag_ns != 0; }
-    // Returns the round trip that a wait for this peer allows for. It includes the queueing that
-    // the send window permits, but no backlog.
-    std::uint64_t expected_round_trip_ns() const {
-      return std::min(round_trip.ns(), distance_ns + SendWindow::kQueueingNs);
+    // Returns the queueing that a wait for this peer allows for: what the send window permits, but
+    // no backlog.
+    std::uint64_t queueing_ns() const {
+      return std::min(round_trip.ns() - distance_ns, SendWindow::kQueueingNs);
     }
     // Returns how its tenants differ from those of this router. Routers of version 1 send no
     // key_check, and different names alone do not prove two tenants.

@@ -31,6 +31,11 @@ void Replica::ping(std::uint32_t number, std::uint64_t now_ns) {
       now_ns);
 }
 
+void Replica::note_stall(std::uint64_t from_ns, std::uint64_t now_ns) {
+  for (const auto& peer : peers_)
+    peer->lag.excuse(from_ns, now_ns);
+}
+
 std::uint64_t Replica::behind(std::uint32_t number, std::uint64_t now_ns) const {
   const Peer& peer = *peers_[number];
   return peer.lag.ns(now_ns) == 0 ? 0 : log_.version() - peer.confirmed_version;

@@ -20,7 +20,9 @@ class Responsiveness {
   static constexpr std::uint64_t kProbationNs = 5 * kNsPerSecond;
 
   // Every wait is four round trips longer, which allows for a TCP retransmission.
-  void set_round_trip(std::uint64_t ns) { travel_ns_ = 4 * ns; }
+  void set_round_trip(std::uint64_t ns, std::uint64_t queueing_ns) {
+    travel_ns_ = (4 * ns) + queueing_ns;
+  }
   std::uint64_t travel_ns() const { return travel_ns_; }
 
   // The numbers must ascend. A router answers in this order.

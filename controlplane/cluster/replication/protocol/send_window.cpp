@@ -6,6 +6,7 @@ namespace sluice::replication {
 namespace {
 
 constexpr std::uint64_t kProbeIntervalNs = 2 * kNsPerSecond;  // A probe idles the link briefly.
+constexpr std::uint64_t kCautionNs = 2 * kNsPerSecond;
 constexpr std::uint64_t kMinWindowBytes = 1024;
 constexpr std::uint64_t kMaxWindowBytes = std::uint64_t{16} << 20;
 
@@ -45,19 +46,28 @@ std::optional<SendWindow::Mark> SendWindow::confirm(std::uint64_t now_ns) {
   idle_round_trip_ns_ =
       std::min(took_ns, mark.ahead_bytes == 0 ? kNsPerSecond : idle_round_trip_ns_);
   if (took_ns > allowed_ns() && now_ns >= probed_ns_ + kProbeIntervalNs) needs_probe_ = true;
-  resize(mark.ahead_bytes, took_ns);
+  resize(mark.ahead_bytes, took_ns, now_ns);
   return mark;
 }
 
-// A few bytes say nothing about the rate: they neither explain a delay nor justify growth.
-void SendWindow::resize(std::uint64_t ahead_bytes, std::uint64_t took_ns) {
+// A few bytes say nothing about the rate: they neither explain a delay nor justify growth. A
+// traffic shaper passes a short burst at full speed, so prompt replies soon after late ones count
+// for little.
+void SendWindow::resize(std::uint64_t ahead_bytes, std::uint64_t took_ns, std::uint64_t now_ns) {
   const std::uint64_t fitting = ahead_bytes * allowed_ns() / std::max<std::uint64_t>(took_ns, 1);
   if (took_ns > allowed_ns()) {
-    if (ahead_bytes >= kMinWindowBytes) limit_bytes_ = std::min(limit_bytes_, fitting);
-  } else if (ahead_bytes >= limit_bytes_ / 2) {
-    limit_bytes_ = std::clamp(fitting, limit_bytes_, 2 * std::max(limit_bytes_, ahead_bytes));
+    if (ahead_bytes < kMinWindowBytes / 2) return;
+    limit_bytes_ = std::clamp(fitting, kMinWindowBytes, limit_bytes_);
+    cautious_until_ns_ = now_ns + kCautionNs;
+  } else {
+    const bool is_cautious = now_ns < cautious_until_ns_;
+    if (ahead_bytes < limit_bytes_ / 2 || (is_cautious && now_ns < resized_ns_ + allowed_ns()))
+      return;
+    const std::uint64_t most =
+        is_cautious ? limit_bytes_ + (limit_bytes_ / 8) : 2 * std::max(limit_bytes_, ahead_bytes);
+    limit_bytes_ = std::clamp(fitting, limit_bytes_, std::min(most, kMaxWindowBytes));
   }
-  limit_bytes_ = std::clamp(limit_bytes_, kMinWindowBytes, kMaxWindowBytes);
+  resized_ns_ = now_ns;
 }
 
 }  // namespace sluice::replication

@@ -30,7 +30,8 @@ class SendWindow {
 
   bool is_open(std::uint64_t now_ns) const;
   std::uint64_t limit_bytes() const { return limit_bytes_; }
-  void note_sent(std::size_t bytes) { sent_bytes_ += bytes; }
+  // A small frame may travel in a packet of its own, whose headers also take time.
+  void note_sent(std::size_t bytes) { sent_bytes_ += bytes + kHeaderBytes; }
 
   // Returns whether a ping must be sent before any further claims.
   bool needs_mark() const;
@@ -41,11 +42,15 @@ class SendWindow {
   const std::deque<Mark>& marks() const { return marks_; }
 
  private:
+  static constexpr std::size_t kHeaderBytes = 80;
+
   std::uint64_t allowed_ns() const;
-  void resize(std::uint64_t ahead_bytes, std::uint64_t took_ns);
+  void resize(std::uint64_t ahead_bytes, std::uint64_t took_ns, std::uint64_t now_ns);
 
   std::deque<Mark> marks_;
   std::uint64_t limit_bytes_ = 32'768;
+  std::uint64_t resized_ns_ = 0;
+  std::uint64_t cautious_until_ns_ = 0;  // The window grows slowly after it has shrunk.
   std::uint64_t sent_bytes_ = 0;
   std::uint64_t marked_bytes_ = 0;
   std::uint64_t confirmed_bytes_ = 0;

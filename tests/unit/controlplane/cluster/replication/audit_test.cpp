@@ -151,11 +151,13 @@ TEST_F(AuditTest, ARouterThatReadsSlowly) {
 
 TEST_F(AuditTest, ARouterThatRespondsLate) {
   router_.behind_ns = 12 * kNsPerSecond;
+  router_.our_lag_ns = 2 * kNsPerSecond;
   expect("behind b: it has been responding late for 12 s");
 }
 
 TEST_F(AuditTest, ARouterThatIsBehindDoesNotBlameTheSender) {
   router_.our_lag_ns = router_.behind_ns = 12 * kNsPerSecond;
+  router_.complete = false;
   expect("behind b: this router has been receiving its changes late for 12 s");
 }
 
