@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "dataplane/pipeline/choose.hpp"
+#include "sdk/core/engine/caller/substitute_key.hpp"
 #include "tests/golden/row.hpp"
 
 namespace sluice::golden::capability_rows {
@@ -82,6 +83,37 @@ void add_policies(std::vector<Row>& rows) {
                     .expected = in_turn,
                     .counters = "0.frames=5 0.messages=5 0.forwarded=5 1.egress_frames=5"});
   }
+}
+
+// The agents' library computes the substitutes of a key by itself, and must find the same ones.
+void add_substitutes(std::vector<Row>& rows) {
+  constexpr std::uint32_t kMembers = 7;
+  constexpr std::uint32_t kUnusable = 3;  // These are the first members.
+  std::vector<Host> members;
+  for (std::uint8_t i = 1; i <= kMembers; ++i)
+    members.push_back({1, Family::kIpv4, i});
+  std::vector<Bytes> frames;
+  std::vector<Output> expected;
+  for (std::uint64_t key = 1; key <= 30; ++key) {
+    std::uint32_t slot = 0;
+    for (std::uint32_t skipped = 0; slot < kUnusable; ++skipped) {
+      slot = dataplane::slot_of_key(GroupPolicy::kHash, agentlib::substitute_key(key, skipped),
+                                    kMembers);
+    }
+    frames.push_back(build(to_group(kOne, key)));
+    expected.push_back(leaves(to_group(kOne, key), members[slot]));
+  }
+  rows.push_back({.name = "substitutes_are_those_of_the_library",
+                  .set_up =
+                      [=](World& world) {
+                        world.add_agent(kSender);
+                        world.add_group(capability(), GroupPolicy::kHash, members);
+                        for (std::uint32_t i = 0; i < kUnusable; ++i)
+                          world.tables().members.set_usable(world.add_member(members[i]), false);
+                      },
+                  .frames = frames,
+                  .expected = expected,
+                  .counters = "0.frames=30 0.messages=30 0.forwarded=30 1.egress_frames=30"});
 }
 
 void add_detours(std::vector<Row>& rows) {
@@ -298,6 +330,7 @@ void add_loads(std::vector<Row>& rows) {
 std::vector<Row> all() {
   std::vector<Row> rows;
   add_policies(rows);
+  add_substitutes(rows);
   add_detours(rows);
   add_copies(rows);
   add_loads(rows);
