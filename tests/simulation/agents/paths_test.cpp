@@ -51,7 +51,21 @@ TEST(TokenStreams, KeepUpInBatchesAndFromADistantSender) {
 
 // In datagrams of their own, these tokens would need 3.3 Mbit/s.
 TEST(TokenStreams, FillTheirDatagramsOnANarrowLink) {
-  EXPECT_LT((Tokens{.line = {50, 2, 2, 30, 30}}.p99_ms(1)), 500);
+  for (const Tokens& tokens : {Tokens{.line = {50, 2, 2, 30, 30}},
+                               {.line = {50, 2, 2, 200, 200}},
+                               {.streams = 10, .line = {50, 0.5, 0.5, 15, 15}}})
+    EXPECT_LT(tokens.p99_ms(1), 150) << text_of(tokens.line);
+}
+
+TEST(TokenStreams, KeepUpWhenThePathBecomesLonger) {
+  for (const std::uint64_t ms : {100, 160}) {
+    const auto lengthen = [ms](Agenda& agenda, Line& line) {
+      agenda.after(3 * kNsPerSecond,
+                   [ms, &line] { line.down.delay_ns = line.up.delay_ns = ms * kNsPerMs / 2; });
+    };
+    const Tokens tokens{.line = {60, 100, 100, 1000, 1000, 1}, .seconds = 15, .disturb = lengthen};
+    for_each_seed(2, [&](std::uint64_t seed) { EXPECT_LT(tokens.p99_ms(seed), 5 * ms) << ms; });
+  }
 }
 
 // ---- Many peers on one link.
@@ -102,6 +116,30 @@ TEST(SharedLinks, RandomLossIsNoOverload) {
   star.scatter(200'000);
   EXPECT_LT(star.finish(), 10);
   EXPECT_EQ(star.hub.failures.size(), 0U);
+}
+
+TEST(SharedLinks, ModerateLossIsLeftToThePeersOwnWindows) {
+  for (const double loss : {2, 4}) {
+    for (const bool gathers : {false, true}) {
+      Star star(1, 50, {20, 1000, 1000, 2000, 2000, loss}, 8 << 20);
+      star.introduce();
+      gathers ? star.gather(200'000) : star.scatter(200'000);
+      EXPECT_LT(star.finish(), 0.8) << gathers << " with " << loss << " %";
+    }
+  }
+}
+
+TEST(SharedLinks, RepeatedTransfersKeepSharingTheLink) {
+  for (const bool gathers : {false, true}) {
+    Star star(1, 60, {20, 10, 10, 60, 60});
+    star.introduce();
+    for (int i = 0; i < 6; ++i) {
+      gathers ? star.gather(50'000) : star.scatter(50'000);
+      EXPECT_LT(star.finish(), 1.6 * 2.4) << gathers << " in round " << i;
+    }
+    EXPECT_EQ(star.hub.failures.size(), 0U);
+    EXPECT_LT((gathers ? star.hub.line.down : star.hub.line.up).drop_percent(), 10) << gathers;
+  }
 }
 
 // Returns the time for 300 kB with each of 20 peers on an idle, fast link.

@@ -59,29 +59,36 @@ Station::Station(Testbed& testbed, EngineOptions options)
       driver_(identity_of(testbed, name_), completed(std::move(options), id_), std::nullopt,
               *this) {}
 
-void Station::submit(const Station& to, std::size_t bytes, std::uint64_t timeout_s,
-                     CallOptions options) {
+std::uint64_t Station::submit(const Station& to, std::size_t bytes, std::uint64_t timeout_s,
+                              CallOptions options) {
   options.to = {.id = to.id()};
   options.payload = payload_of(bytes, now_ns());
   if (timeout_s != 0) options.deadline_ns = now_ns() + (timeout_s * kNsPerSecond);
   ++open_calls;
-  driver_.submit(std::move(options), now_ns());
+  const std::uint64_t call = driver_.submit(std::move(options), now_ns());
   driver_.send(now_ns());
   testbed_.agenda.after(0, [this] { step(); });
+  return call;
 }
 
-void Station::send_message(const Station& to, std::size_t bytes, std::uint64_t timeout_s) {
-  submit(to, bytes, timeout_s, {});
+std::uint64_t Station::send_message(const Station& to, std::size_t bytes, std::uint64_t timeout_s) {
+  return submit(to, bytes, timeout_s, {});
 }
 
-void Station::request(const Station& to, std::uint64_t timeout_s) {
-  submit(to, 10, timeout_s, {.flags = SLUICE_ANSWER_WANTED});
+std::uint64_t Station::request(const Station& to, std::uint64_t timeout_s) {
+  return submit(to, 10, timeout_s, {.flags = SLUICE_ANSWER_WANTED});
 }
 
 Station::Stream& Station::open_stream(const Station& to) {
   Stream& stream = streams_.emplace_back();
-  submit(to, 10, 0, {.flags = SLUICE_ANSWER_WANTED | SLUICE_PART, .events = &stream.chunks});
+  stream.call =
+      submit(to, 10, 0, {.flags = SLUICE_ANSWER_WANTED | SLUICE_PART, .events = &stream.chunks});
   return stream;
+}
+
+void Station::cancel(std::uint64_t call) {
+  engine().cancel(call, now_ns());
+  step();
 }
 
 void Station::reply(std::uint64_t request) {

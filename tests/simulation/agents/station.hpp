@@ -38,6 +38,7 @@ class Station final : public Network {
  public:
   // A streamed reply, which waits in `chunks` while it is paused.
   struct Stream {
+    std::uint64_t call = 0;
     Fifo<Event> chunks;
     std::size_t chunks_to_read = SIZE_MAX;  // It pauses after so many more.
   };
@@ -46,10 +47,11 @@ class Station final : public Network {
 
   const Id& id() const noexcept { return id_; }
   Engine& engine() noexcept { return driver_.engine(); }
-  // A timeout of 0 means none.
-  void send_message(const Station& to, std::size_t bytes, std::uint64_t timeout_s = 60);
-  void request(const Station& to, std::uint64_t timeout_s = 60);
+  // These return the call. A timeout of 0 means none.
+  std::uint64_t send_message(const Station& to, std::size_t bytes, std::uint64_t timeout_s = 60);
+  std::uint64_t request(const Station& to, std::uint64_t timeout_s = 60);
   Stream& open_stream(const Station& to);
+  void cancel(std::uint64_t call);
   // Answers a request that on_request has left open.
   void reply(std::uint64_t request);
   // Writes a chunk of a reply as soon as there is room. It starts with the present time.
@@ -85,7 +87,8 @@ class Station final : public Network {
   };
 
   std::uint64_t now_ns() const noexcept { return testbed_.now_ns(); }
-  void submit(const Station& to, std::size_t bytes, std::uint64_t timeout_s, CallOptions options);
+  std::uint64_t submit(const Station& to, std::size_t bytes, std::uint64_t timeout_s,
+                       CallOptions options);
   void handle(const Event& event);
   void write_chunks(std::uint64_t request);
 

@@ -64,6 +64,7 @@ double Tokens::p99_ms(std::uint64_t seed) const {
   for (std::size_t i = 0; i < streams; ++i)
     chat.open_stream(model);
   testbed.run_until([&] { return requests.size() == streams; });
+  disturb(testbed.agenda, (is_sender_far ? model : chat).line);
   return measure_tokens(*this, testbed, ages_ns, [&](std::size_t stream) {
     model.write(requests.at(stream), kTokenBytes);
     if (!is_batched || stream + 1 == streams) model.step();
@@ -83,6 +84,7 @@ double Tokens::p99_ms_with_tcp(std::uint64_t seed) const {
     while (ages_ns.size() < bytes / kFramedBytes)
       ages_ns.push_back(testbed.now_ns() - written_ns[ages_ns.size()]);
   };
+  disturb(testbed.agenda, path);
   return measure_tokens(*this, testbed, ages_ns, [&](std::size_t stream) {
     written_ns.push_back(testbed.now_ns());
     if (!is_batched || stream + 1 == streams) tcp.write(kFramedBytes * (is_batched ? streams : 1));

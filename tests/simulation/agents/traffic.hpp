@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -21,6 +22,8 @@ struct Tokens {
   std::uint64_t seconds = 10;
   bool is_batched = false;     // All streams write at the same moment.
   bool is_sender_far = false;  // The line is the sender's, and not the receiver's.
+  // May schedule changes of the line, and is called when the first token is written.
+  std::function<void(Agenda&, Line&)> disturb = [](Agenda&, Line&) {};
 
   // These return the 99th percentile of the chunks' age in ms.
   double p99_ms(std::uint64_t seed) const;

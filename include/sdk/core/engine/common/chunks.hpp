@@ -41,14 +41,14 @@ struct ChunkWindow {
 // stream from the same agent starts with that size, if it follows soon.
 class ReadAhead {
  public:
-  // Returns how many chunks may be unread in a stream of which the program has read so many.
-  std::uint32_t limit(std::uint64_t read, std::uint32_t max_ahead, std::uint64_t now_ns) noexcept {
+  // Call this for a stream of which the program has read so many chunks. Returns the most that it
+  // has recently read of any stream.
+  std::uint64_t record(std::uint64_t read, std::uint64_t now_ns) noexcept {
     if (now_ns >= until_ns_ || 2 * read >= read_) {
       read_ = now_ns < until_ns_ ? std::max(read, read_) : read;
       until_ns_ = now_ns + kNsPerSecond;
     }
-    return static_cast<std::uint32_t>(
-        std::min<std::uint64_t>(limits::kMaxChunksInFlight + (2 * read_), max_ahead));
+    return read_;
   }
 
  private:
@@ -61,6 +61,7 @@ struct PartsIn {
   std::uint32_t next_part = 0;  // the number of the chunk that pop_next() returns next
   std::map<std::uint32_t, MessagePtr> early;  // parts that wait for those before them
   std::vector<MessagePtr> parts;              // in order, to be joined or read
+  std::uint64_t head_start = UINT64_MAX;      // the lowest result of ReadAhead::record() so far
   bool has_ended = false;  // The last chunk has been put in order, or the stream has failed.
   bool is_full = false;    // takes_more() refuses chunks until half of them are read.
 
@@ -78,8 +79,13 @@ struct PartsIn {
   // trying again.
   bool takes_more(FragmentView frame, std::size_t unread, const MemoryBudget& memory,
                   ReadAhead& reader, std::uint64_t now_ns) noexcept {
-    const std::uint32_t limit = reader.limit(next_part - std::min<std::size_t>(next_part, unread),
-                                             max_ahead(frame), now_ns);
+    if (unread == 0 && !frame.is_chunk()) return true;
+    const std::uint64_t read = next_part - std::min<std::size_t>(next_part, unread);
+    // A slow stream must not grow with a later, fast one, or its chunks would take that one's place
+    // on the link.
+    head_start = std::min(head_start, reader.record(read, now_ns));
+    const std::uint64_t limit = std::min<std::uint64_t>(
+        limits::kMaxChunksInFlight + (2 * std::max(read, head_start)), max_ahead(frame));
     // The other chunks are assumed to have the size of this one.
     const std::uint64_t size = frame.message_bytes();
     const std::uint64_t max_bytes =

@@ -196,7 +196,8 @@ void FrameWriter::coalesce(Peer& peer, const Sender::Piece& first, Datagram& out
   auto used = static_cast<std::uint32_t>(out.body.size());
   if (!peer.sender().has_follower(first, used, most, now_ns)) return;
   const bool may_share = now_ns < inputs_.router.shares_until_ns;
-  if (may_share || ++missed_chances_ % kWorthAsking == 0) needs_terms_ = true;
+  if (may_share || ++missed_chances_ % kWorthAsking == 0 || peer.sender().path().has_queue())
+    needs_terms_ = true;
   if (!may_share) return;
   std::byte* body = buffers_.emplace_back(make_block(most)).get();
   if (used != 0) std::memcpy(body, out.body.data(), used);

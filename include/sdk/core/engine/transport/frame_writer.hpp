@@ -80,7 +80,8 @@ class FrameWriter {
   DatagramLimit& size_limit_;
   Throttle& throttle_;          // paces the fragments that are not replies
   std::vector<Block> buffers_;  // the bodies of datagrams with options, hints or several frames
-  // How often the terms have prevented coalescing. Every 64th time requests them again.
+  // How often the terms have prevented coalescing. Every 64th time requests them again, and so
+  // does every time while the path has a queue.
   std::uint32_t missed_chances_ = 0;
   bool needs_terms_ = false;
   std::uint64_t terms_until_ns_ = 0;

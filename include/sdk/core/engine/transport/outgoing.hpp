@@ -11,6 +11,7 @@
 
 #include "sdk/core/engine/common/message.hpp"
 #include "sdk/core/engine/common/timers.hpp"
+#include "sdk/core/engine/transport/path_size.hpp"
 #include "sdk/core/engine/transport/ranges.hpp"
 #include "sdk/core/engine/transport/windows.hpp"
 #include "sluice/wire/frame_writers.hpp"
@@ -56,6 +57,8 @@ struct Outgoing : InBlock {
   bool is_chunk() const noexcept {
     return kind == FrameKind::kPiece && (flags & frame_flag::kPart) != 0;
   }
+  // Returns whether it is a chunk that can share a datagram with others, such as a token.
+  bool is_small_chunk() const noexcept { return is_chunk() && payload.size() < PathSize::kLeast; }
   bool has_bytes_to_send() const noexcept { return !lost.empty() || next < payload.size(); }
   // Returns whether the receiver has repeatedly lacked capacity for this reply or chunk. It then
   // gets only one short fragment at a time, until one is acknowledged.

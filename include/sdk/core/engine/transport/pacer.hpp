@@ -32,6 +32,7 @@ class Pacer {
     due_ns_ = now_ns + 1 + (rate.burst_bytes / 4 * rate.period_ns / rate.bytes);
     return false;
   }
+  void pause_until(std::uint64_t due_ns) noexcept { due_ns_ = due_ns; }
   void note_sent(std::uint32_t bytes) noexcept { burst_ += bytes; }
   // Returns when the pause ends, or kNever if there is none.
   std::uint64_t next_ns() const noexcept { return due_ns_; }

@@ -99,11 +99,27 @@ class Path {
   // smallest window that a connection of its own would have.
   bool may_support_streams() const noexcept {
     if (!is_measured()) return true;
-    const std::uint64_t base_ns = capacity_.base_ns();
-    const std::uint64_t queue_ns =
-        std::clamp(base_ns / 8, 4 * kNsPerMs, 16 * kNsPerMs);  // RFC 9406
-    return capacity_.is_long() && loss_rate_.is_low() &&
-           std::uint64_t{std::min(latest_us_, smooth_us_)} * 1000 < base_ns + queue_ns;
+    return capacity_.is_long() && loss_rate_.is_low() && !has_queue();
+  }
+  // Returns whether the congestion window is smaller than support_streams() would make it.
+  bool is_too_small_for(std::uint32_t streams) const noexcept {
+    return congestion_.bytes() < streams_window(streams);
+  }
+  // Returns by how much queues lengthen the round trip.
+  std::uint64_t queue_ns() const noexcept {
+    const std::uint64_t ns = std::uint64_t{std::min(latest_us_, smooth_us_)} * 1000;
+    return ns - std::min(ns, capacity_.base_ns());
+  }
+  // Returns whether that is more than jitter (RFC 9406).
+  bool has_queue() const noexcept {
+    return queue_ns() >= std::clamp(capacity_.base_ns() / 8, 4 * kNsPerMs, 16 * kNsPerMs);
+  }
+  // Returns whether a queue is so long that calls and leases may expire before it drops anything.
+  // If the path has only become longer, PathCapacity::must_drain() finds that out.
+  bool has_excessive_queue() const noexcept {
+    constexpr std::uint32_t kMaxQueueUs = 500'000;
+    return latest_us_ > kMaxQueueUs &&
+           std::uint64_t{latest_us_ - kMaxQueueUs} * 1000 > 2 * capacity_.base_ns();
   }
   void support_streams(std::uint32_t streams) noexcept {
     congestion_.support(streams_window(streams));

@@ -35,10 +35,17 @@ class PathCapacity {
   }
   // Returns whether the sender must let the path become idle, to find out if it has become longer.
   bool must_drain() const noexcept { return must_drain_; }
+  // Lets the path drain, and then forgets the earlier round trips. This works once in a period.
+  void measure_base_again(std::uint64_t now_ns) noexcept {
+    if (now_ns < next_measurement_ns_) return;
+    next_measurement_ns_ = now_ns + kPeriodNs;
+    period_end_ns_ = now_ns;
+    period_base_ns_ = UINT64_MAX;
+    must_drain_ = true;
+  }
   // Keeps the shortest round trip of the last two periods, because a path can become longer. A
   // period ends only on an idle path, or the sender would take its own queue for distance.
   void note_round_trip(std::uint64_t round_trip_ns, std::uint64_t now_ns) noexcept {
-    constexpr std::uint64_t kPeriodNs = 5 * kNsPerSecond;
     if (std::exchange(was_idle_, false) && now_ns >= period_end_ns_) {
       period_end_ns_ = now_ns + kPeriodNs;
       base_ns_ = period_base_ns_;
@@ -67,6 +74,7 @@ class PathCapacity {
   void reset() noexcept { peak_ = round_ = {}; }
 
  private:
+  static constexpr std::uint64_t kPeriodNs = 5 * kNsPerSecond;
   static constexpr std::uint64_t kCautiousRounds = 16;
 
   struct Amount {
@@ -79,6 +87,7 @@ class PathCapacity {
   std::uint64_t base_ns_ = 0;  // the round trip without queues, or 0 if it is not measured
   std::uint64_t period_base_ns_ = UINT64_MAX;
   std::uint64_t period_end_ns_ = 0;
+  std::uint64_t next_measurement_ns_ = 0;  // for measure_base_again()
   std::uint64_t round_start_ns_ = 0;
   std::uint64_t cautious_until_ns_ = 0;
   bool was_idle_ = false;

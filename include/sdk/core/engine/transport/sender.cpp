@@ -118,12 +118,49 @@ std::uint32_t Sender::count_thin_streams() const {
 }
 
 // The streams are counted again when half of the packets in flight are new, which keeps that cheap.
-inline bool Sender::window_admits() {
+inline bool Sender::window_admits(std::uint64_t now_ns) {
   if (probes_ != 0 || path_.admits(in_flight_bytes_)) return true;
-  if (2 * uncounted_chunks_ <= log_.size() || !path_.may_support_streams()) return false;
-  uncounted_chunks_ = 0;
-  path_.support_streams(count_thin_streams());
-  return path_.admits(in_flight_bytes_);
+  return 2 * uncounted_chunks_ > log_.size() && widen_for_streams(now_ns);
+}
+
+// Returns whether the window admits another packet afterwards.
+[[gnu::noinline]] bool Sender::widen_for_streams(std::uint64_t now_ns) {
+  if (path_.may_support_streams()) {
+    uncounted_chunks_ = 0;
+    path_.support_streams(count_thin_streams());
+    return path_.admits(in_flight_bytes_);
+  }
+  // The streams are a round trip behind. What seems to be a queue may be a longer path.
+  if (path_.is_scaled() && ready_.size() > log_.size() && path_.has_queue()) {
+    uncounted_chunks_ = 0;
+    if (path_.is_too_small_for(count_thin_streams())) path_.capacity().measure_base_again(now_ns);
+  }
+  return false;
+}
+
+[[gnu::noinline]] bool Sender::waits_on_long_path(std::uint64_t now_ns) noexcept {
+  if (probes_ != 0 || has_short_probe() || (ready_.empty() && waiting_.empty() && repairs_.empty()))
+    return false;
+  if (!ready_.empty() && ready_.front()->is_small_chunk() && waits_for_more_chunks(now_ns))
+    return true;
+  if (pacer_.admits(path_.pacing_rate(), now_ns)) return false;
+  filled_until_ = next_packet_;
+  return true;
+}
+
+// Headers make up most of a datagram with one small chunk. While the path has a queue, such chunks
+// therefore wait for others to share a datagram with. That takes a quarter of the time that they
+// would spend in the queue, so the link stays busy.
+inline bool Sender::waits_for_more_chunks(std::uint64_t now_ns) noexcept {
+  constexpr std::uint64_t kMaxWaitNs = 25 * kNsPerMs;
+  if (log_.empty() || !repairs_.empty() || !path_.has_queue()) return false;
+  if (ready_.size() * (sizeof(Frame) + ready_.front()->payload.size()) >= Path::kPiece)
+    return false;
+  const std::uint64_t sent_ns = log_[log_.size() - 1].time_ns;
+  const std::uint64_t due_ns = sent_ns + std::min(path_.queue_ns() / 4, kMaxWaitNs);
+  if (sent_ns == now_ns || now_ns >= due_ns) return false;
+  pacer_.pause_until(due_ns);
+  return true;
 }
 
 // Returns nullopt if all bytes were sent, or if the message must wait for its sequence.
@@ -148,7 +185,7 @@ inline std::optional<Range> Sender::pop_unsent(Outgoing& message, std::uint32_t 
 std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_ns,
                                           bool is_follower) {
   if (short_probe_for_.message != nullptr) return next_short_probe(now_ns);
-  if (!is_follower && !window_admits()) return std::nullopt;
+  if (!is_follower && !window_admits(now_ns)) return std::nullopt;
   most = std::min(most, size_.most(now_ns) - head_bytes_);
   if (!deferred_.empty() && !must_wait(*deferred_.front())) ready_.push(deferred_.pop());
   if (!waiting_.empty()) begin_waiting();

@@ -61,12 +61,7 @@ class Sender {
   std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns, bool is_follower = false);
   // Returns whether the pacer delays the next datagram. If so, next_ns() includes the wait's end.
   bool waits_for_pacer(std::uint64_t now_ns) noexcept {
-    if (!path_.is_scaled() || probes_ != 0 || has_short_probe() ||
-        (ready_.empty() && waiting_.empty() && repairs_.empty()) ||
-        pacer_.admits(path_.pacing_rate(), now_ns))
-      return false;
-    filled_until_ = next_packet_;
-    return true;
+    return path_.is_scaled() && waits_on_long_path(now_ns);
   }
   // Returns whether next() gives a short probe, which waits for nothing.
   bool has_short_probe() const noexcept { return short_probe_for_.message != nullptr; }
@@ -208,7 +203,10 @@ class Sender {
     path_.capacity().note_idle();
     recovery_ = next_packet_;
   }
-  bool window_admits();
+  bool window_admits(std::uint64_t now_ns);
+  bool widen_for_streams(std::uint64_t now_ns);
+  bool waits_on_long_path(std::uint64_t now_ns) noexcept;
+  bool waits_for_more_chunks(std::uint64_t now_ns) noexcept;
   // Returns how many streams have a chunk in flight that fits into one datagram.
   std::uint32_t count_thin_streams() const;
   void queue(Outgoing& message);
@@ -280,7 +278,7 @@ class Sender {
   std::uint32_t recovery_ = 0;          // losses below this packet have been answered already
   std::uint32_t probes_ = 0;            // packets that may be sent beyond the window
   std::uint64_t held_ns_ = kNever;      // the first time at which a held message may go on
-  std::uint64_t timed_out_ns_ = 0;      // the last timeout
+  std::uint64_t timed_out_ns_ = 0;      // the last timeout, or an arrival that has put it off
   std::vector<Outgoing*> complete_;     // only during acknowledge()
   Path path_;
   Pacer pacer_;

@@ -138,7 +138,10 @@ void Sender::acknowledge(std::uint32_t next, std::uint64_t map, std::uint64_t no
   const std::uint32_t newest_age = next_packet_ - next;  // 0: the last packet that was sent
   if (newest_age < log_.size()) {
     const std::size_t newest = log_.size() - 1 - newest_age;
-    if (log_[newest].message != nullptr) measure(log_[newest], now_ns);
+    if (log_[newest].message != nullptr) {
+      measure(log_[newest], now_ns);
+      if (path_.has_excessive_queue() && was_full()) note_congestion(next - 1);
+    }
     wants_short_probe_ = false;
     if (settle_acknowledged(newest, map, now_ns)) {
       if (loss_ns_ == kNever || packets_between(highest_, next - 1) > 0) highest_ = next - 1;
@@ -203,8 +206,7 @@ void Sender::find_losses(std::uint64_t now_ns) {
     if (sent.message == nullptr) continue;
     const std::uint64_t due_ns = sent.time_ns + path_.loss_delay_ns();
     // A small chunk is cheap to repeat, and its reader waits, so one later packet is enough.
-    const bool is_cheap =
-        sent.message->is_chunk() && sent.message->payload.size() < PathSize::kLeast;
+    const bool is_cheap = sent.message->is_small_chunk();
     if ((packets_between(packet, highest_) < (is_cheap ? 1 : kReordered) || path_.reorders()) &&
         now_ns < due_ns) {
       loss_ns_ = std::min(loss_ns_, due_ns);
@@ -240,6 +242,11 @@ bool Sender::advance(std::uint64_t now_ns) {
   }
   if (now_ns >= loss_ns_) find_losses(now_ns);
   if (log_.empty() || now_ns < overdue_ns()) return false;
+  // The timeout is limited, so a slow path can exceed it. It then counts from the latest arrival.
+  if (path_.first_timeout_ns() > path_.timeout_ns() && now_ns < progress_ns_ + path_.timeout_ns()) {
+    timed_out_ns_ = progress_ns_;
+    return false;
+  }
   probe(now_ns);
   return true;
 }

@@ -134,9 +134,12 @@ void SharedLink::end_round(std::uint64_t now_ns) noexcept {
   begin_round(now_ns);
 }
 
+// The users' own windows cope with a moderate loss, which may also be random. The first reduction
+// is severe, so it needs a loss that shows that they do not.
 bool SharedLink::is_loss_shared() const noexcept {
+  constexpr double kOnsetLoss = 0.1;
   return round_.lossy_users >= kMinUsers / 2 && std::max(round_.users, users()) >= kMinUsers &&
-         round_.loss() > tolerance_;
+         round_.loss() > (is_congested_ ? tolerance_ : std::max(tolerance_, kOnsetLoss));
 }
 
 bool SharedLink::is_round_over(std::uint64_t now_ns) const noexcept {

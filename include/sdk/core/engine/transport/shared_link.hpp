@@ -38,7 +38,8 @@ class SharedLink {
   void set_expected(User& user, bool is_expected) noexcept {
     if (user.is_expected == is_expected) return;
     user.is_expected = is_expected;
-    user.clean_bytes = 0;
+    // A user that is not behind the bottleneck need not prove that again with each message.
+    if (!is_congested_) user.clean_bytes = 0;
     is_expected ? ++expected_ : --expected_;
     is_expected ? active_.add(user.active) : active_.remove(user.active);
   }
