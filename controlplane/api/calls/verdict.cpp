@@ -183,11 +183,13 @@ bool is_delayed(const JudgedService& service) {
                               [](const auto& one) { return one.second == ReplicaFault::kFails; });
 }
 
-// Returns the calls that the programs of `caller` have made to `callee`.
+// Returns the calls that the programs of `caller` have made to `callee`. A program that serves both
+// does not count, because its calls may come from any of its handlers.
 RecentOutcomes calls_between(const ServiceSums& caller, const ServiceSums& callee) {
   RecentOutcomes sum;
   for (const auto& [name, calls] : callee.callers) {
     if (callee.key.tenant != caller.key.tenant || !caller.served_by.contains(name)) continue;
+    if (callee.served_by.contains(name)) continue;
     sum.minute.add(calls.minute);
     sum.streak += calls.streak;
   }

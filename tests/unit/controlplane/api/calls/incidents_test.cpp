@@ -213,6 +213,25 @@ TEST_P(Incidents, AThresholdAtOneRouterAppliesToItsCapabilityAtAll) {
   EXPECT_EQ(run(30), Seen{"middle service_impaired"}) << "a former cause must not hide it";
 }
 
+TEST(Causes, AServiceOfTheSameProgramIsNone) {
+  const auto cause_if_stock_is_served_by = [](const std::string& program) {
+    std::vector<JudgedService> services;
+    for (const char* name : {"price", "stock"}) {
+      JudgedService& service =
+          services.emplace_back(ServiceSums({1, ServiceKind::kCapability, name}), Verdict());
+      service.verdict.incident.health = Health::kDegraded;
+      service.sums.never_served = false;
+    }
+    services[0].sums.served_by.insert("a/b/shop");
+    services[1].sums.served_by.insert(program);
+    services[1].sums.callers["a/b/shop"].streak = 100;
+    find_causes(services);
+    return services[0].verdict.incident.cause;
+  };
+  EXPECT_EQ(cause_if_stock_is_served_by("a/b/stock"), "stock");
+  EXPECT_EQ(cause_if_stock_is_served_by("a/b/shop"), "");
+}
+
 TEST(Recurrence, OnlyTheSameProblemIsHeld) {
   ServiceSums service({1, ServiceKind::kCapability, "price"});
   service.incident_changed = true;
