@@ -24,7 +24,7 @@ namespace sluice::controlplane {
 
 namespace {
 
-constexpr std::uint64_t kTickNs = 50 * kNsPerMs;
+constexpr std::uint64_t kTickNs = HealthWatch::kTickNs;
 constexpr std::uint64_t kExpiryPeriodNs = 250 * kNsPerMs;
 constexpr std::uint64_t kStandstillNs = kNsPerSecond;  // beyond the grace period of leases
 constexpr std::size_t kExpireAtOnce = 2048;

@@ -83,13 +83,22 @@ UniqueFd connect_to_control_plane(const std::string& port_socket) {
 }  // namespace reporting
 
 StateReporter::StateReporter(const ServerState& server, Clock& clock, const std::string& file)
-    : server_(server), timer_(clock, [this] { report(); }) {
+    : server_(server),
+      timer_(clock, [this] { report(); }),
+      delay_timer_(clock, [this] { measure_delay(); }) {
   std::error_code ignored;
   file_ = std::filesystem::absolute(file, ignored);
   std::filesystem::path port = server.settings.router;
   if (std::filesystem::is_symlink(port, ignored))
     port.replace_filename(std::filesystem::read_symlink(port, ignored));
   port_socket_ = port;
+  delay_timer_.after(0);
+}
+
+void StateReporter::measure_delay() {
+  constexpr std::uint64_t kPeriodNs = 100 * kNsPerMs;
+  delays_.tick(monotonic_ns(), kPeriodNs);
+  delay_timer_.after(kPeriodNs);
 }
 
 void StateReporter::poll_file_check() {
@@ -119,7 +128,8 @@ void StateReporter::report() {
       .memory_mb = {server_.pool.counters().memory >> 20, limits.memory_mb},
       .file = reporting::first_line(file_),
       .users_pass_file = reporting::first_line(server_.settings.sign_in.pass_file),
-      .restart_error = reporting::first_line(files_.error)};
+      .restart_error = reporting::first_line(files_.error),
+      .delay_ns = delays_.typical_ns(monotonic_ns())};
   if (::send(socket_.get(), &report, sizeof report, MSG_NOSIGNAL) < 0 && errno != EAGAIN)
     socket_ = UniqueFd();
 }

@@ -10,6 +10,7 @@
 
 #include "dataplane/gateway/http/server_state.hpp"
 #include "dataplane/gateway/side_thread.hpp"
+#include "sluice/base/delay_watch.hpp"
 
 namespace sluice::gateway {
 
@@ -30,6 +31,8 @@ class StateReporter {
  private:
   // Takes the result of a finished check of the files, and starts the next one.
   void poll_file_check();
+  // Measures how late the main loop runs a timer.
+  void measure_delay();
 
   const ServerState& server_;
   std::string file_;  // This is the absolute path of the configuration file.
@@ -38,6 +41,8 @@ class StateReporter {
   const uid_t starting_user_ = ::geteuid();
   UniqueFd socket_;
   Timer timer_;
+  Timer delay_timer_;
+  DelayWatch delays_;
   FileCheck files_;
   bool is_checking_ = false;
   SideThread<FileCheck> checker_{"files"};

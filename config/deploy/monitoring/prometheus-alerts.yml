@@ -35,6 +35,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: The disk of the store or the log has not answered for 5 s'
           description: 'Run `sluice status` on the router. Remedy: repair the volume; `dmesg` may say why.'
+      - alert: SluiceDiskSlow
+        expr: 'max_over_time(sluice_health_problems{problem="disk_slow"}[1m]) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: Writes to the store keep taking more than 100 ms'
+          description: 'Run `sluice status` on the router. Remedy: reduce the other load on the volume, or move the
+            store to a faster one.'
       - alert: SluiceDiskFull
         expr: 'sluice_health_problems{problem="disk_full"} > 0'
         for: 1m
@@ -67,6 +75,14 @@ groups:
           description: 'Run `sluice status` on the router. Remedy: check the disk of log.file, or restart the program
             that reads the log, such as systemd-journald; if the log goes to a pipe, restart this process, too. This
             alert also fires if a line was lost in the last 15 minutes.'
+      - alert: SluiceControlPlaneSlow
+        expr: 'sluice_health_problems{problem="controlplane_slow"} > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: The control plane keeps pausing for more than 100 ms'
+          description: 'Run `sluice status` on the router. Remedy: check whether sluice-controlplane has a CPU limit,
+            shares a busy core, or is short of memory.'
       - alert: SluiceClockStepped
         expr: 'sluice_health_problems{problem="clock_stepped"} > 0'
         for: 1m
@@ -266,6 +282,14 @@ groups:
         annotations:
           summary: '{{ $labels.instance }}: The gateway has not answered for 4 s'
           description: 'Run `sluice status` on the router. Remedy: systemctl restart sluice-gateway.'
+      - alert: SluiceGatewaySlow
+        expr: 'sluice_health_problems{problem="gateway_slow"} > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: The gateway keeps pausing for more than 100 ms'
+          description: 'Run `sluice status` on the router. Remedy: check whether sluice-gateway has a CPU limit, shares
+            a busy core, or is short of memory; if it uses a whole core, add a gateway.'
       - alert: SluiceGatewayNearlyFull
         expr: 'sluice_health_problems{problem="gateway_nearly_full"} > 0'
         for: 5m
@@ -473,6 +497,14 @@ groups:
           summary: '{{ $labels.instance }}: sluice-jobs cannot use its database, and rejects new jobs'
           description: 'Run `sluice status` on the router. Remedy: repair the database or its disk; sluice-jobs then
             continues by itself.'
+      - alert: SluiceJobsStoreSlow
+        expr: 'max_over_time(sluice_health_problems{problem="jobs_store_slow"}[1m]) > 0'
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.instance }}: The transactions of sluice-jobs keep taking more than 250 ms'
+          description: 'Run `sluice status` on the router. Remedy: check the load on the database, its disk, and the
+            network to it.'
       - alert: SluiceJobsBlocked
         expr: 'sluice_health_problems{problem="jobs_blocked"} > 0'
         for: 1m

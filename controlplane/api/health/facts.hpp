@@ -70,6 +70,7 @@ struct GatewayFacts : link::GatewayState {
   std::string users_pass_file;
   std::string restart_error;
   std::vector<Use> limits = {};  // by their keys in gateway.limits
+  std::uint64_t delay_ns = 0;    // of its main loop, while that is persistently slow
 };
 
 // The gateway.yaml next to the router's configuration, which may explain why no gateway runs.
@@ -115,6 +116,9 @@ struct Facts {
   std::vector<std::string> outdated;  // programs that were installed again after their start
   std::int64_t agents_ahead_ns = 0;   // by the last request that was refused for its time
   std::int64_t refusing_step_ns = 0;  // of the clock, if all requests since then were refused
+  // These are the typical delays while the part is persistently slow (DelayWatch), and otherwise 0.
+  std::uint64_t control_delay_ns = 0;
+  std::uint64_t store_delay_ns = 0;
 
   // The network.
   std::vector<std::string> missing_members;  // of bonds

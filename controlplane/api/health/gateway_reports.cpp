@@ -61,6 +61,7 @@ GatewayFacts facts_of(const link::GatewayReport& report, const std::string& port
   facts.limits = {{"connections", report.connections.used, report.connections.limit},
                   {"agents", report.agents.used, report.agents.limit},
                   {"memory-mb", report.memory_mb.used, report.memory_mb.limit}};
+  facts.delay_ns = report.delay_ns;
   return facts;
 }
 

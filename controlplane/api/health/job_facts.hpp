@@ -24,6 +24,7 @@ struct JobFacts {
   std::vector<std::string> unserved_tenants;  // on all routers
   std::string store_error;
   std::string blockage;
+  std::uint64_t database_delay_ns = 0;  // while the database is persistently slow
   std::uint64_t lost_transactions = 0;
   bool is_split = false;
   std::string nearly_full;

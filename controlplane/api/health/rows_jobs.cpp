@@ -34,6 +34,12 @@ void jobs_store_failing(const Facts& facts, Found& found) {
     found.add("jobs", "sluice-jobs cannot use its database: " + facts.jobs.store_error);
 }
 
+void jobs_store_slow(const Facts& facts, Found& found) {
+  if (facts.jobs.database_delay_ns == 0 || !facts.jobs.store_error.empty()) return;
+  found.add("jobs", fmt::format("the database is slow: transactions take {}, which delays all jobs",
+                                quantities::duration_text(facts.jobs.database_delay_ns)));
+}
+
 void jobs_blocked(const Facts& facts, Found& found) {
   if (!facts.jobs.blockage.empty())
     found.add("jobs", "the database keeps failing for some jobs: " + facts.jobs.blockage);
@@ -108,6 +114,9 @@ void jobs_stalled(const Facts& facts, Found& found) {
                "remove the cause, or cancel the jobs", found);
 }
 
+// A database shows its speed only while it is in use.
+constexpr Alert kStoreSlow{.name = "SluiceJobsStoreSlow", .after = "5m", .bridges_gaps = true};
+
 // clang-format off
 constexpr Row kRows[] = {
     {"jobs_down", Severity::kStops, {"SluiceJobsDown"},
@@ -118,6 +127,9 @@ constexpr Row kRows[] = {
     {"jobs_store_failing", Severity::kStops, {"SluiceJobsStoreFailing"},
      "sluice-jobs cannot use its database, and rejects new jobs",
      "repair the database or its disk; sluice-jobs then continues by itself", jobs_store_failing},
+    {"jobs_store_slow", Severity::kNote, kStoreSlow,
+     "The transactions of sluice-jobs keep taking more than 250 ms",
+     "check the load on the database, its disk, and the network to it", jobs_store_slow},
     {"jobs_blocked", Severity::kHarms, {"SluiceJobsBlocked"},
      "The database keeps failing for some jobs",
      "check the database's free space, time limits and log; other jobs continue", jobs_blocked},

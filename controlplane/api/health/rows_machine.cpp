@@ -48,6 +48,24 @@ void disk_hangs(const Facts& facts, Found& found) {
   }
 }
 
+// A control plane that keeps pausing also pauses during its writes, which is not the disk's fault.
+void disk_slow(const Facts& facts, Found& found) {
+  if (facts.store_delay_ns <= 2 * facts.control_delay_ns) return;
+  found.add("disk",
+            fmt::format("the disk of the store is slow: writes take {}, which delays registrations",
+                        duration_text(facts.store_delay_ns)),
+            fmt::format("reduce the other load on the volume that `findmnt -T {}` names, or move "
+                        "the store to a faster one",
+                        facts.status.store().directory()));
+}
+
+void controlplane_slow(const Facts& facts, Found& found) {
+  if (facts.control_delay_ns == 0) return;
+  found.add("control plane",
+            fmt::format("it keeps pausing for {}, which delays registrations and publishers",
+                        duration_text(facts.control_delay_ns)));
+}
+
 // The store has space in reserve, so its writes fail only some time after the disk has become full.
 bool is_full(const api::DiskStatus& disk) {
   return disk.free_bytes() < std::min<std::uint64_t>(64 << 20, disk.total_bytes() / 50);
@@ -145,6 +163,8 @@ void old_program(const Facts& facts, Found& found) {
   }
 }
 
+// A disk shows its speed only while it is in use.
+constexpr Alert kDiskSlow{.name = "SluiceDiskSlow", .after = "5m", .bridges_gaps = true};
 constexpr Alert kLogLinesLost{.name = "SluiceLogLinesLost",
                               .after = "0s",
                               .also = "increase(sluice_log_lost_lines_total[15m]) > 0",
@@ -161,6 +181,9 @@ constexpr Row kRows[] = {
     {"disk_hangs", Severity::kStops, {"SluiceDiskHangs", "1m"},
      "The disk of the store or the log has not answered for 5 s",
      "repair the volume; `dmesg` may say why", disk_hangs},
+    {"disk_slow", Severity::kNote, kDiskSlow,
+     "Writes to the store keep taking more than 100 ms",
+     "reduce the other load on the volume, or move the store to a faster one", disk_slow},
     {"disk_full", Severity::kHarms, {"SluiceDiskFull", "1m"},
      "The disk of the store or the log has less than 64 MiB and 2 % free",
      "delete other files on the disk, or enlarge it", disk_full},
@@ -175,6 +198,10 @@ constexpr Row kRows[] = {
      "check the disk of log.file, or restart the program that reads the log, such as "
      "systemd-journald; if the log goes to a pipe, restart this process, too",
      log_lines_lost},
+    {"controlplane_slow", Severity::kNote, {"SluiceControlPlaneSlow", "5m"},
+     "The control plane keeps pausing for more than 100 ms",
+     "check whether sluice-controlplane has a CPU limit, shares a busy core, or is short of memory",
+     controlplane_slow},
     {"clock_stepped", Severity::kStops, {"SluiceClockStepped", "1m"},
      "The router's clock has jumped, and all agents are rejected",
      "set this machine's clock, and keep it synchronised: `timedatectl set-ntp true`",

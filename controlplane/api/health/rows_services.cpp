@@ -79,6 +79,12 @@ void gateway_hangs(const GatewayFacts& gateway, Found& found) {
   if (gateway.is_silent) found.add("gateway", "the gateway is running but does not answer");
 }
 
+void gateway_slow(const GatewayFacts& gateway, Found& found) {
+  if (gateway.delay_ns == 0 || gateway.is_silent) return;
+  found.add("gateway", fmt::format("the gateway keeps pausing for {}, which delays all its clients",
+                                   duration_text(gateway.delay_ns)));
+}
+
 void gateway_nearly_full(const GatewayFacts& gateway, Found& found) {
   for (const Use& use : gateway.limits) {
     if (!use.reaches(90)) continue;
@@ -230,6 +236,10 @@ constexpr Row kRows[] = {
     {"gateway_hangs", Severity::kStops, {"SluiceGatewayHangs", "1m"},
      "The gateway has not answered for 4 s",
      "systemctl restart sluice-gateway", each_gateway<gateway_hangs>},
+    {"gateway_slow", Severity::kNote, {"SluiceGatewaySlow", "5m"},
+     "The gateway keeps pausing for more than 100 ms",
+     "check whether sluice-gateway has a CPU limit, shares a busy core, or is short of memory; if "
+     "it uses a whole core, add a gateway", each_gateway<gateway_slow>},
     {"gateway_nearly_full", Severity::kHarms, {"SluiceGatewayNearlyFull", "5m"},
      "The gateway is at 90 % of its limit of connections, agents or memory",
      "raise the limit with `sluice gateway set`", each_gateway<gateway_nearly_full>},

@@ -87,6 +87,7 @@ health::JobFacts JobMonitor::facts(std::uint64_t now_ns) const {
   }
   facts.store_error = report_.store_error();
   facts.blockage = report_.blockage();
+  facts.database_delay_ns = report_.database_delay_ns();
   facts.lost_transactions = report_.lost_transactions();
   facts.is_split = report_.role() == jobs::link::Report::SPLIT;
   facts.nearly_full = report_.nearly_full();

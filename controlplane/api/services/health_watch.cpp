@@ -21,6 +21,7 @@
 #include "controlplane/api/services/health_facts.hpp"
 #include "controlplane/delivery/calls/call_stats.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/delay_watch.hpp"
 
 namespace sluice::controlplane {
 namespace watching {
@@ -108,6 +109,9 @@ struct HealthWatch::History {
   std::int64_t trusted_base_ns = watching::clock_base_ns();
   bool has_refused = false;
   std::int64_t sampled_base_ns = trusted_base_ns;
+  DelayWatch control_delays;
+  DelayWatch store_delays;
+  std::uint64_t store_waits_ns = 0;  // at the last tick
 };
 
 HealthWatch::HealthWatch(asio::io_context& io, const Subsystems& subsystems)
@@ -121,6 +125,7 @@ HealthWatch::~HealthWatch() = default;
 
 // The probes also run while nobody asks, so that the first status knows what hangs.
 void HealthWatch::tick(std::uint64_t now_ns) {
+  measure_delays(now_ns);
   if (now_ns < history_->next_ns) return;
   history_->next_ns = now_ns + kNsPerSecond;
   sample();
@@ -135,6 +140,15 @@ void HealthWatch::tick(std::uint64_t now_ns) {
 
 void HealthWatch::stop() {
   service_log_->stop();
+}
+
+// The store tells the age of its running write. If that age falls, the earlier write has ended.
+void HealthWatch::measure_delays(std::uint64_t now_ns) {
+  History& history = *history_;
+  history.control_delays.tick(now_ns, kTickNs);
+  const std::uint64_t waits_ns = subsystems_.runtime.store_info().waits_ns;
+  if (waits_ns < history.store_waits_ns) history.store_delays.add(now_ns, history.store_waits_ns);
+  history.store_waits_ns = waits_ns;
 }
 
 void HealthWatch::sample() {
@@ -192,6 +206,8 @@ health::Facts HealthWatch::gather() {
     fill_status(subsystems_, facts.status);
     fill_facts(subsystems_, facts);
     facts.recent = history_->trends;
+    facts.control_delay_ns = history_->control_delays.typical_ns(monotonic_ns());
+    facts.store_delay_ns = history_->store_delays.typical_ns(monotonic_ns());
     const std::int64_t step_ns = watching::clock_base_ns() - history_->trusted_base_ns;
     if (history_->has_refused && std::abs(step_ns) > watching::kStepNs)
       facts.refusing_step_ns = step_ns;

@@ -27,7 +27,8 @@ class HealthWatch {
   HealthWatch(const HealthWatch&) = delete;
   HealthWatch& operator=(const HealthWatch&) = delete;
 
-  // Call this often, on the control thread.
+  // Call this on the control thread, at intervals of at most kTickNs. A later call is a delay.
+  static constexpr std::uint64_t kTickNs = 50'000'000;
   void tick(std::uint64_t now_ns);
 
   // Any thread but the control thread, for which these wait.
@@ -39,6 +40,7 @@ class HealthWatch {
   struct Probes;
   struct History;
 
+  void measure_delays(std::uint64_t now_ns);
   void sample();
   void ask_probes();
   health::Facts gather();

@@ -118,6 +118,8 @@ std::optional<DatabaseQueue::Batch> DatabaseQueue::begin_batch(bool needs_commit
 }
 
 void DatabaseQueue::end_batch(std::int64_t took_ms) {
+  // Queries and deletions are sized to take long, even in a fast database.
+  if (work_ == kLookups || work_ == kChanges) delays_.add(ns_of(now_ms()), ns_of(took_ms));
   if (work_ == kLookups) {
     end_lookups(took_ms);
   } else if (work_ == kQueries) {

@@ -16,6 +16,7 @@
 #include "controlplane/jobs/broker/blocked_work.hpp"
 #include "controlplane/jobs/broker/clock.hpp"
 #include "controlplane/jobs/store/sql.hpp"
+#include "sluice/base/delay_watch.hpp"
 
 namespace sluice::jobs {
 
@@ -88,6 +89,8 @@ class DatabaseQueue {
   std::string blockage() const { return blocked_.cause(now_ms()); }
   // Returns whether the data of several jobs has failed, and no data has been stored since.
   bool stores_nothing() const noexcept { return blocked_.stores_nothing(); }
+  // Returns how long lookups and changes take while they are persistently slow, and otherwise 0.
+  std::uint64_t delay_ns() const { return delays_.typical_ns(ns_of(now_ms())); }
 
   // Returns the next batch, if one is ready. With `needs_commit`, a commit gets its turn even
   // without changes, and includes the marks.
@@ -140,6 +143,9 @@ class DatabaseQueue {
   };
 
   std::int64_t now_ms() const noexcept { return clock_.steady_ms(); }
+  static std::uint64_t ns_of(std::int64_t ms) noexcept {
+    return static_cast<std::uint64_t>(ms) * kNsPerMs;
+  }
   void add(Write write);
   // `sign` is 1 to add the write to all counts, and -1 to remove it.
   void count(Pending& job, const Write& write, int sign);
@@ -173,6 +179,7 @@ class DatabaseQueue {
   std::int64_t commit_took_ms_ = 0;
   std::int64_t backlog_bytes_ = 0;  // The uncommitted changes occupy this much memory.
   BlockedWork blocked_;
+  DelayWatch delays_{250 * kNsPerMs};
   std::function<void(const Discarded&)> on_discard_;
 
   // The database's thread uses these members while a batch is in progress.

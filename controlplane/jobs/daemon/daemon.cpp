@@ -211,7 +211,10 @@ void Daemon::report() {
   for (const auto& [tenant, server] : servers_)
     if (state.port_error().empty()) state.set_port_error(server.refusal());
   if (!port_.attachment().is_up()) state.set_port_error(port_.attachment().reason());
-  if (const Broker::Leadership* leadership = broker_.active()) add_backlog(*leadership, state);
+  if (Broker::Leadership* leadership = broker_.active()) {
+    add_backlog(*leadership, state);
+    state.set_database_delay_ns(leadership->ledger.database_queue().delay_ns());
+  }
   if (control_.connect()) control_.send(message);
 }
 

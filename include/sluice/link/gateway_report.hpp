@@ -50,8 +50,9 @@ struct GatewayReport {
   Text file{};  // the gateway's configuration
   Text users_pass_file{};
   Text restart_error{};  // why the gateway would not start with the files that are now on disk
+  std::uint64_t delay_ns = 0;  // of the main loop, while that is persistently slow
 };
-static_assert(sizeof(GatewayReport) == 1648 &&
+static_assert(sizeof(GatewayReport) == 1656 &&
               std::has_unique_object_representations_v<GatewayReport>);
 
 // Returns nothing if the path is too long for a socket.

@@ -6,7 +6,8 @@ test('contracts', executable('contracts_test',
   protocol: 'gtest', suite: 'unit', timeout: 90)
 # The frames of load tests are read by the dataplane's parser, which needs no DPDK environment.
 test('base', executable('base_test',
-  'base/base64_test.cpp', 'base/bit_set_test.cpp', 'base/edit_distance_test.cpp', 'base/expression_test.cpp',
+  'base/base64_test.cpp', 'base/bit_set_test.cpp', 'base/delay_watch_test.cpp',
+  'base/edit_distance_test.cpp', 'base/expression_test.cpp',
   'base/ids_test.cpp', 'base/json_writer_test.cpp',
   'base/passed_descriptors_test.cpp', 'base/selector_test.cpp', 'base/table_memory_test.cpp',
   'base/text_test.cpp', 'loadtest/loadtest_test.cpp', 'loadtest/measure_test.cpp', 'loadtest/search_test.cpp',

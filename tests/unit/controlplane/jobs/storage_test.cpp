@@ -27,6 +27,24 @@ TEST_F(Jobs, NothingIsConfirmedBeforeItsCommit) {
     EXPECT_EQ(answer->code, 200);
 }
 
+TEST_F(Jobs, ASlowDatabaseIsReportedUntilItIsFastAgain) {
+  const auto delay_ms_after_tasks_of = [&](std::int64_t ms) {
+    for (const std::int64_t end_ms = world_.steady_ms + 8000; world_.steady_ms < end_ms;) {
+      daemon_->send(submission());
+      const auto task = daemon_->advance();
+      world_.steady_ms += ms;
+      if (!task) continue;
+      task->work();
+      daemon_->advance();
+      task->finish();
+    }
+    return daemon_->broker.active()->ledger.database_queue().delay_ns() / kNsPerMs;
+  };
+  EXPECT_EQ(delay_ms_after_tasks_of(200), 0U);
+  EXPECT_EQ(delay_ms_after_tasks_of(600), 600U);
+  EXPECT_EQ(delay_ms_after_tasks_of(200), 0U);
+}
+
 // Round N fails the Nth transaction of a job's life, before or after it takes effect.
 TEST_F(Jobs, ConfirmationsSurviveAFaultAroundEveryTransaction) {
   for (int round = 0; round < 4 * 14; ++round) {
