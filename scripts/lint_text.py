@@ -185,7 +185,8 @@ def check_text(name, text):
         yield 1, "form: tabs or carriage returns"
     if text and not text.endswith("\n") or text.endswith("\n\n"):
         yield len(lines), "form: must end with exactly one newline"
-    if len(lines) - 1 > MAX_LINES and not name.endswith((".json", ".md")):
+    # The alerts are generated from the table of problems, and users' configurations name this one file.
+    if len(lines) - 1 > MAX_LINES and not name.endswith((".json", ".md", "/prometheus-alerts.yml")):
         yield MAX_LINES, f"length: {len(lines) - 1} lines; split it, {MAX_LINES} is the limit"
     for number, line in enumerate(lines, 1):
         if line != line.rstrip():
