@@ -219,6 +219,7 @@ struct Capability {
   std::uint32_t drain_s = 30;
   std::uint32_t error_percent = 10;
   std::uint32_t slow_factor = 4;
+  bool circuit_breaker = false;
   // Not a setting: false if the entry gives only thresholds, and so leaves the policy to others.
   bool sets_policy = true;
 

@@ -53,6 +53,7 @@ bool follows(const Config& config, std::string_view key) {
 bool follows(const Capability& capability, std::string_view key) {
   // Without any threshold, the entry would set the policy when it is read again.
   if (key == "error-percent" && !capability.sets_policy) return false;
+  if (key == "circuit-breaker") return !capability.circuit_breaker;
   return (key == "error-percent" && capability.error_percent == Capability().error_percent) ||
          (key == "slow-factor" && capability.slow_factor == Capability().slow_factor);
 }

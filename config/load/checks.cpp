@@ -254,6 +254,12 @@ class Checks {
       const Capability& capability = config_.capabilities[i];
       const std::uint32_t tenant = capability.tenant.value_or(0);
       check_tenant(static_cast<std::uint16_t>(tenant), {"capabilities", i, "tenant"});
+      if (capability.circuit_breaker && capability.policy == CapabilityPolicy::kRange) {
+        wrong({"capabilities", i, "circuit-breaker"},
+              "cannot be used with the policy 'range', whose replicas serve different keys");
+      } else if (capability.circuit_breaker && capability.error_percent == 0) {
+        wrong({"capabilities", i, "circuit-breaker"}, "needs an error-percent above 0");
+      }
       if (capability.address.empty()) continue;
       const auto address = Expression::parse(capability.address);
       if (!address) {

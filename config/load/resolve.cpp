@@ -130,8 +130,9 @@ void resolve_tenants(Config& config) {
 void resolve_capabilities(const Node& document, Config& config) {
   for (std::size_t i = 0; i < config.capabilities.size(); ++i) {
     const auto has = [&](const char* key) { return is_given(document, {"capabilities", i, key}); };
-    config.capabilities[i].sets_policy = has("policy") || has("prefer") || has("drain-s") ||
-                                         !(has("error-percent") || has("slow-factor"));
+    config.capabilities[i].sets_policy =
+        has("policy") || has("prefer") || has("drain-s") ||
+        !(has("error-percent") || has("slow-factor") || has("circuit-breaker"));
   }
 }
 

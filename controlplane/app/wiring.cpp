@@ -26,8 +26,11 @@ Status ControlPlane::Impl::wire() {
                                              places.vlans(config_now.ports));
   peers = std::make_unique<Peers>(*next_hops, programmer.router());
   forwarding = std::make_unique<Forwarding>(registry.agents(), *next_hops, *peers, programmer);
-  groups = std::make_unique<CapabilityGroups>(registry.directory, *forwarding, *peers, programmer,
-                                              tenants);
+  groups = std::make_unique<CapabilityGroups>(
+      registry.directory, *forwarding, *peers, programmer, tenants, [this](std::uint32_t slot) {
+        const Lease* lease = registry.leases.find(registry.agents().at(slot));
+        return lease == nullptr ? std::uint16_t{0} : lease->program;
+      });
   refusals = std::make_unique<Refusals>(
       io, config_now.router.message_port,
       [this](const Refusal& refusal) {
@@ -59,6 +62,7 @@ Status ControlPlane::Impl::wire() {
   apply_settings(config_now.ports, places, programmer.ports());
   if (auto ok = configurator->apply(config_now, now()); !ok) return ok;
   groups->configure(addresses_of(config_now));
+  groups->breaker().configure(config_now.capabilities);
   config::release_files(config_now);
   rules->manager().set(config_now);
   pass_history = std::make_unique<PassHistoryFile>(config_now.router.state_dir,
@@ -125,7 +129,8 @@ Status ControlPlane::Impl::make_link_observers() {
       capability_secrets(persistence->hash_key())});
   call_stats = std::make_unique<calls::CallStats>(
       calls::CallStats::Parts{registry, tenants, renewals->reports(), groups.get(),
-                              &config_now.capabilities},
+                              &config_now.capabilities,
+                              std::bind_front(&CircuitBreaker::census, &groups->breaker())},
       now());
   images = std::make_unique<LinkedImageManager>(io, programmer, *link, persistence->fs(),
                                                 persistence->hash_key(), config_now);
@@ -406,14 +411,28 @@ Status ControlPlane::Impl::start_servers() {
   if (config_now.metrics.listen) {
     auto exporter = MetricsServer::create(
         *config_now.metrics.listen,
-        {registry, *forwarding, *next_hops, *inband, *link, programmer, places.names(),
-         [this] { return log->lost(); }, [this] { return persistence->info(); },
-         [this] { return images->manager().info(); }, cluster_parts, rules->manager(), wanted,
-         &dead_letters->letters, [this] { return pauses.longest_ns(); },
-         [this] { return health_watch->problems(); }, call_stats.get(), &job_link->monitor(),
+        {registry,
+         *forwarding,
+         *next_hops,
+         *inband,
+         *link,
+         programmer,
+         places.names(),
+         [this] { return log->lost(); },
+         [this] { return persistence->info(); },
+         [this] { return images->manager().info(); },
+         cluster_parts,
+         rules->manager(),
+         wanted,
+         &dead_letters->letters,
+         [this] { return pauses.longest_ns(); },
+         [this] { return health_watch->problems(); },
+         call_stats.get(),
+         &job_link->monitor(),
          [this, wanted] {
            return measure_capacities({registry, tenants, groups->book(), *wanted});
-         }},
+         },
+         &groups->breaker()},
         [this](const std::function<void()>& work) { ControlThread(io).run(work); });
     if (!exporter) return fail(std::move(exporter.error()), "metrics");
     metrics = std::move(*exporter);

@@ -100,7 +100,9 @@ class World {
   NextHopTable hops_{programmer_, kernel_, registry_.contacts, {0}};
   Peers peers_{hops_, programmer_.router()};
   Forwarding forwarding_{registry_.agents(), hops_, peers_, programmer_};
-  CapabilityGroups capabilities_{registry_.directory, forwarding_, peers_, programmer_, tenants_};
+  CapabilityGroups capabilities_{
+      registry_.directory, forwarding_, peers_,
+      programmer_,         tenants_,    [](std::uint32_t) { return std::uint16_t{0}; }};
   Dataplane dataplane_;
 };
 

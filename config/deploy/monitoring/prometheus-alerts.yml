@@ -480,6 +480,15 @@ groups:
         annotations:
           summary: '{{ $labels.service }}: A replica is much less reliable or slower than the others'
           description: 'Run `sluice status` on any router. Remedy: `sluice service show NAME` names the replica.'
+      - alert: SluiceReplicaEjected
+        expr: 'max by (job, tenant, service) (sluice_service_problems{problem="replica_ejected"} > 0 unless ignoring
+          (problem) sluice_service_problems{problem="service_affected"})'
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: '{{ $labels.service }}: The circuit breaker keeps a failing replica out of rotation'
+          description: 'Run `sluice status` on any router. Remedy: `sluice capability members NAME` names the replica or
+            its router.'
       - alert: SluiceJobsDown
         expr: 'sluice_health_problems{problem="jobs_down"} > 0'
         for: 1m

@@ -81,6 +81,7 @@ bool ServiceSums::add(const stats::Service& from) {
       never_served && from.never_served() && from.members() == 0 && from.served_by().empty();
   tool_count = std::max(tool_count, from.tool_count());
   is_job_daemon = is_job_daemon || from.is_job_daemon();
+  calls::add(from.circuits(), census);
   details.add(from);
   return true;
 }

@@ -79,6 +79,7 @@ struct ServiceSums {
   bool never_served = true;
   bool is_job_daemon = false;
   std::uint32_t tool_count = 0;
+  controlplane::CircuitCensus census;  // Only a question about circuits gets it.
   Details details;
 };
 

@@ -10,9 +10,11 @@
 #include <utility>
 #include <vector>
 
+#include "controlplane/api/calls/circuit_evidence.hpp"
 #include "controlplane/api/calls/service_rows.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/expression.hpp"
 
 namespace sluice::calls {
 namespace {
@@ -30,6 +32,7 @@ class Survey {
   std::vector<Rank> rank(const stats::Question::Ranking& wanted, bool with_coverage, bool& more);
   // With `deep`, there must be only one service.
   std::vector<JudgedService> judge_all(std::span<const Rank> ranks, bool deep);
+  std::vector<controlplane::CircuitEvidence> weigh_circuits(std::span<const Rank> ranks);
   // Tells the routers of the incidents that differ from the ones that they have.
   void store_incidents(std::span<const JudgedService> services);
   const KnownAgents& known() const { return known_; }
@@ -38,7 +41,8 @@ class Survey {
  private:
   using Replies = std::vector<std::pair<std::string, stats::Reply>>;
   Replies ask(const stats::Question& question);
-  std::vector<ServiceSums> sum(std::span<const Rank> ranks, bool deep);
+  std::vector<ServiceSums> sum(std::span<const Rank> ranks, stats::Question question);
+  void name_agents(std::span<const ServiceSums> sums, bool deep);
   void add_coverage(const stats::Coverage& told);
 
   const AskRouters& ask_;
@@ -102,9 +106,7 @@ std::vector<Rank> Survey::rank(const stats::Question::Ranking& wanted, bool with
   return ranks;
 }
 
-std::vector<ServiceSums> Survey::sum(std::span<const Rank> ranks, bool deep) {
-  stats::Question question;
-  question.set_deep(deep);
+std::vector<ServiceSums> Survey::sum(std::span<const Rank> ranks, stats::Question question) {
   std::vector<ServiceSums> sums;
   for (const Rank& rank : ranks) {
     write(rank.key, *question.add_services());
@@ -112,30 +114,48 @@ std::vector<ServiceSums> Survey::sum(std::span<const Rank> ranks, bool deep) {
   }
   for (const auto& [router, reply] : ask(question)) {
     for (std::size_t i = 0; i < sums.size(); ++i) {
-      if (!sums[i].add(reply.services(static_cast<int>(i))) || !deep) continue;
+      if (!sums[i].add(reply.services(static_cast<int>(i))) || !question.deep()) continue;
       for (const stats::Agent& agent : reply.agents())
         if (agent.id().size() == sizeof(Id)) sums[i].add_member(load<Id>(agent.id().data()));
     }
   }
+  return sums;
+}
+
+void Survey::name_agents(std::span<const ServiceSums> sums, bool deep) {
   stats::Question for_names;
   for (const ServiceSums& service : sums) {
     for (const Id& id : agents_wanted(service, deep))
       if (!known_.agents.contains(id)) for_names.add_agents(bytes_of(id));
   }
   if (!for_names.agents().empty()) ask(for_names);
-  return sums;
 }
 
 std::vector<JudgedService> Survey::judge_all(std::span<const Rank> ranks, bool deep) {
+  stats::Question question;
+  question.set_deep(deep);
   std::vector<JudgedService> services;
   for (std::size_t at = 0; at < ranks.size(); at += kMostServicesAsked) {
-    for (ServiceSums& sums :
-         sum(ranks.subspan(at, std::min(kMostServicesAsked, ranks.size() - at)), deep)) {
+    auto batch = sum(ranks.subspan(at, std::min(kMostServicesAsked, ranks.size() - at)), question);
+    name_agents(batch, deep);
+    for (ServiceSums& sums : batch) {
       Verdict verdict = judge(sums, known_);
       services.push_back({std::move(sums), std::move(verdict)});
     }
   }
   return services;
+}
+
+std::vector<controlplane::CircuitEvidence> Survey::weigh_circuits(std::span<const Rank> ranks) {
+  stats::Question question;
+  question.set_circuits(true);
+  std::vector<controlplane::CircuitEvidence> all;
+  for (std::size_t at = 0; at < ranks.size(); at += kMostServicesAsked) {
+    for (const ServiceSums& sums :
+         sum(ranks.subspan(at, std::min(kMostServicesAsked, ranks.size() - at)), question))
+      all.push_back(circuit_evidence(sums, silent_.empty()));
+  }
+  return all;
 }
 
 void Survey::store_incidents(std::span<const JudgedService> services) {
@@ -279,6 +299,29 @@ api::ListServicesReply troubled_services(const AskRouters& ask) {
     return std::pair(urgency_of(*a), key_of(*a)) < std::pair(urgency_of(*b), key_of(*b));
   });
   return reply;
+}
+
+std::vector<controlplane::CircuitEvidence> survey_circuits(
+    const AskRouters& ask, const controlplane::CircuitBreaker::Agenda& agenda) {
+  Survey survey(ask, kStatusPatienceNs);
+  stats::Question::Ranking wanted;
+  wanted.set_suspects(true);
+  wanted.set_most(kMostRanks);
+  bool more = false;
+  std::set<ServiceKey> keys;
+  for (const auto& [tenant, name] : agenda.watched)
+    keys.insert({tenant, ServiceKind::kCapability, name});
+  for (const Rank& rank : survey.rank(wanted, false, more)) {
+    const auto address = Expression::parse(rank.key.name);
+    if (rank.key.kind == ServiceKind::kCapability && address &&
+        agenda.guarded.contains({address->id(), rank.key.tenant}))
+      keys.insert(rank.key);
+  }
+  std::vector<Rank> ranks;
+  ranks.reserve(keys.size());
+  for (const ServiceKey& key : keys)
+    ranks.push_back({key});
+  return survey.weigh_circuits(ranks);
 }
 
 Result<api::ShowServiceReply> show_service(const AskRouters& ask,

@@ -6,9 +6,11 @@
 #include <cstdint>
 #include <functional>
 #include <string>
+#include <vector>
 
 #include "calls.pb.h"
 #include "controlplane/cluster/replication/protocol/finder.hpp"
+#include "controlplane/delivery/capabilities/circuit_breaker.hpp"
 #include "sluice/base/result.hpp"
 
 namespace sluice::calls {
@@ -24,5 +26,8 @@ Result<api::ShowServiceReply> show_service(const AskRouters& ask,
                                            std::uint64_t realtime_ns);
 // The first services that have a problem. Waits only a quarter of a second for a silent router.
 api::ListServicesReply troubled_services(const AskRouters& ask);
+// Returns the evidence about the guarded services that have failing calls or watched replicas.
+std::vector<controlplane::CircuitEvidence> survey_circuits(
+    const AskRouters& ask, const controlplane::CircuitBreaker::Agenda& agenda);
 
 }  // namespace sluice::calls

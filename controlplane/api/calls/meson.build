@@ -1,2 +1,4 @@
 # Call statistics and service health, summed over all routers.
-server_sources += files('call_sums.cpp', 'call_survey.cpp', 'service_log.cpp', 'service_rows.cpp', 'verdict.cpp')
+server_sources += files(
+  'call_sums.cpp', 'call_survey.cpp', 'circuit_evidence.cpp', 'circuit_watch.cpp', 'service_log.cpp',
+  'service_rows.cpp', 'verdict.cpp')

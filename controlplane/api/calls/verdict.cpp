@@ -12,15 +12,6 @@
 namespace sluice::calls {
 namespace {
 
-HealthRules rules_of(const ServiceSums& service) {
-  Thresholds thresholds;
-  thresholds.error_percent = service.error_percent.value_or(thresholds.error_percent);
-  // Only the replicas of one capability do comparable work.
-  thresholds.slow_factor =
-      service.member_count ? service.slow_factor.value_or(thresholds.slow_factor) : 0;
-  return {thresholds, service.total.taken};
-}
-
 RecentOutcomes of_all_replicas(const ServiceSums& service) {
   RecentOutcomes sum;
   for (const auto& [id, replica] : service.members) {
@@ -252,6 +243,15 @@ bool explains(const JudgedService& callee, const JudgedService& caller) {
 }
 
 }  // namespace
+
+HealthRules rules_of(const ServiceSums& service) {
+  Thresholds thresholds;
+  thresholds.error_percent = service.error_percent.value_or(thresholds.error_percent);
+  // Only the replicas of one capability do comparable work.
+  thresholds.slow_factor =
+      service.member_count ? service.slow_factor.value_or(thresholds.slow_factor) : 0;
+  return {thresholds, service.total.taken};
+}
 
 std::map<Id, ReplicaFault> find_outliers(const ServiceSums& service) {
   const HealthRules rules = rules_of(service);

@@ -24,6 +24,7 @@ struct JudgedService {
   Verdict verdict;
 };
 
+HealthRules rules_of(const ServiceSums& service);
 // Returns the replicas that are clearly worse than the others, including those that have gone.
 std::map<Id, ReplicaFault> find_outliers(const ServiceSums& service);
 // The verdict keeps the cause that the service had before.

@@ -21,6 +21,14 @@
 
 namespace sluice::health {
 
+// The circuit breaker keeps these replicas of a service out of rotation.
+struct Ejection {
+  std::uint32_t tenant = 0;
+  std::string service;
+  std::vector<std::string> replicas;  // These are the names of those at this router.
+  std::uint64_t elsewhere = 0;
+};
+
 // How much of something is in use.
 struct Use {
   std::string name;
@@ -146,6 +154,7 @@ struct Facts {
   std::vector<AgentUnit> agent_units;
   JobFacts jobs;
   api::ListServicesReply troubled_services;  // of all routers; those with enough fresh failures
+  std::vector<Ejection> ejections;
 };
 
 // The key in Facts::recent of a value that a port, member, worker, process or reason has.

@@ -93,6 +93,27 @@ void service_affected(const Facts& facts, Found& found) {
   add_services(facts, kAffected, "fix the service that it depends on first", found);
 }
 
+void replica_ejected(const Facts& facts, Found& found) {
+  constexpr std::size_t kNamed = 3;
+  for (const Ejection& ejection : facts.ejections) {
+    std::vector<std::string> parts = ejection.replicas;
+    if (parts.size() > kNamed) {
+      parts[kNamed] = fmt::format("{} more", parts.size() - kNamed);
+      parts.resize(kNamed + 1);
+    }
+    if (ejection.elsewhere != 0)
+      parts.push_back(fmt::format("{} at other routers", ejection.elsewhere));
+    Finding& finding = found.add(
+        "service " + ejection.service,
+        fmt::format("the circuit breaker keeps failing replicas out of rotation: {} (tenant {})",
+                    fmt::join(parts, ", "), ejection.tenant),
+        fmt::format("repair or stop them: `sluice capability members '{}' --tenant {}`",
+                    ejection.service, ejection.tenant));
+    finding.service = ejection.service;
+    finding.tenant = ejection.tenant;
+  }
+}
+
 // clang-format off
 constexpr Row kRows[] = {
     {"service_missing", Severity::kHarms, {"SluiceServiceMissing"},
@@ -110,6 +131,9 @@ constexpr Row kRows[] = {
     {"replica_impaired", Severity::kNote, {"SluiceServiceDegraded"},
      "A replica hangs, is much slower than the others, or has many more errors",
      "`sluice service show NAME` names the replica", replica_impaired},
+    {"replica_ejected", Severity::kNote, {"SluiceReplicaEjected"},
+     "The circuit breaker keeps a failing replica out of rotation",
+     "`sluice capability members NAME` names the replica or its router", replica_ejected},
     {kAffected, Severity::kNote, {},
      "A service is unhealthy because of a problem of a service that it calls",
      "fix the deeper service, which is listed first", service_affected},

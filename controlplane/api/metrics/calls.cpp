@@ -129,6 +129,22 @@ void collect_reports(const CallMetrics& figures, Families& families) {
   reports.into(families);
 }
 
+void collect_circuits(const CallMetrics& figures, Families& families) {
+  Family ejected("sluice_service_ejected_replicas",
+                 "Replicas of this router that the circuit breaker keeps out of rotation",
+                 Kind::kGauge);
+  Family ejections("sluice_service_ejections_total",
+                   "Ejections of this router's replicas, including those after a failed trial",
+                   Kind::kCounter);
+  for (const GuardedService& service : figures.guarded) {
+    const Labels labels{{"tenant", std::to_string(service.tenant)}, {"service", service.address}};
+    ejected.add(static_cast<double>(service.ejected.size()), labels);
+    ejections.add(static_cast<double>(service.ejections), labels);
+  }
+  ejected.into(families);
+  ejections.into(families);
+}
+
 }  // namespace
 }  // namespace called
 
@@ -160,6 +176,7 @@ Families collect_calls(const CallMetrics& figures) {
   called::collect_services(figures, families);
   called::collect_tools(figures, families);
   called::collect_reports(figures, families);
+  called::collect_circuits(figures, families);
   return families;
 }
 

@@ -11,6 +11,7 @@
 
 #include "controlplane/api/metrics/family.hpp"
 #include "controlplane/delivery/calls/call_stats.hpp"
+#include "controlplane/delivery/capabilities/circuit_breaker.hpp"
 
 namespace sluice::controlplane {
 
@@ -23,6 +24,7 @@ struct CallMetrics {
   std::vector<calls::Exported> rows;
   std::map<std::uint16_t, OfTenant> tenants;
   ReportCounters reports;
+  std::vector<GuardedService> guarded = {};
 };
 
 // rate() and increase() miss the count with which a series appears. A series that the previous

@@ -142,6 +142,7 @@ class Collector final : public prometheus::Collectable {
     run_([&] {
       families = collect_metrics(sources_);
       if (sources_.calls != nullptr) call_figures = copy_calls(*sources_.calls);
+      if (sources_.breaker != nullptr) call_figures.guarded = sources_.breaker->services();
       new_series_.start_at_zero(call_figures);
       if (exchange != nullptr) fleet = exchange->status();
     });

@@ -35,6 +35,7 @@ class CallStats;
 
 namespace sluice::controlplane {
 
+class CircuitBreaker;
 class JobMonitor;
 
 struct MetricSources {
@@ -57,6 +58,7 @@ struct MetricSources {
   const calls::CallStats* calls = nullptr;          // null only in tests
   const JobMonitor* jobs = nullptr;                 // likewise
   std::function<std::vector<health::Capacity>()> capacities = {};
+  const CircuitBreaker* breaker = nullptr;  // null only in tests
 };
 
 std::vector<prometheus::MetricFamily> collect_metrics(const MetricSources& sources);

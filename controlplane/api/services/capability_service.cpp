@@ -299,6 +299,7 @@ grpc::Status CapabilityService::Explain(grpc::ServerContext*,
       fill_member(candidate.member, candidate.id, to);
       to.set_state(std::string(to_string(candidate.state)));
       to.set_share(candidate.share);
+      to.set_ejected(candidate.ejected);
     }
     if (explanation.candidates.empty()) reply->set_problem("no agent matches this address");
     if (request->why().empty()) return {};

@@ -254,6 +254,11 @@ void fill_facts(const Subsystems& subsystems, health::Facts& facts) {
   facts.inherited_drains = facts_of::inherited_drains(subsystems.registry);
   for (const config::Tenant& tenant : subsystems.runtime.config().tenants)
     if (tenant.readable_for_rules) facts.readable_for_rules.push_back(tenant.name);
+  for (const auto& service : subsystems.capabilities.breaker().services()) {
+    if (service.ejected.empty() && service.ejected_elsewhere == 0) continue;
+    facts.ejections.push_back(
+        {service.tenant, service.address, service.ejected, service.ejected_elsewhere});
+  }
   // Without a dataplane, all that follows is only an effect of that.
   const link::StatusRegion* status = facts_of::live_status(subsystems);
   if (status == nullptr) return;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "config/change/named_files.hpp"
+#include "controlplane/api/calls/circuit_watch.hpp"
 #include "controlplane/api/calls/service_log.hpp"
 #include "controlplane/api/health/facts.hpp"
 #include "controlplane/api/health/gateway_reports.hpp"
@@ -20,6 +21,7 @@
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/health_facts.hpp"
 #include "controlplane/delivery/calls/call_stats.hpp"
+#include "controlplane/delivery/capabilities/capability.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/delay_watch.hpp"
 
@@ -119,7 +121,10 @@ HealthWatch::HealthWatch(asio::io_context& io, const Subsystems& subsystems)
       subsystems_(subsystems),
       probes_(std::make_unique<Probes>()),
       history_(std::make_unique<History>()),
-      service_log_(std::make_unique<ServiceLog>(all_routers(control_, subsystems_))) {}
+      service_log_(std::make_unique<ServiceLog>(all_routers(control_, subsystems_))),
+      circuit_watch_(std::make_unique<CircuitWatch>(
+          subsystems_.capabilities.breaker(), all_routers(control_, subsystems_),
+          [this](const std::function<void()>& work) { control_.run(work); })) {}
 
 HealthWatch::~HealthWatch() = default;
 
@@ -129,6 +134,7 @@ void HealthWatch::tick(std::uint64_t now_ns) {
   if (now_ns < history_->next_ns) return;
   history_->next_ns = now_ns + kNsPerSecond;
   sample();
+  circuit_watch_->tick();
   if (history_->samples++ % 2 != 0) return;
   if (subsystems_.calls != nullptr) service_log_->tick(subsystems_.calls->table().has_suspects());
   ask_probes();
@@ -140,6 +146,7 @@ void HealthWatch::tick(std::uint64_t now_ns) {
 
 void HealthWatch::stop() {
   service_log_->stop();
+  circuit_watch_->stop();
 }
 
 // The store tells the age of its running write. If that age falls, the earlier write has ended.

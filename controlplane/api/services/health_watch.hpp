@@ -18,6 +18,7 @@ class StatusReply;
 
 namespace sluice::controlplane {
 
+class CircuitWatch;
 class ServiceLog;
 
 class HealthWatch {
@@ -50,6 +51,7 @@ class HealthWatch {
   std::unique_ptr<Probes> probes_;
   std::unique_ptr<History> history_;  // control thread
   std::unique_ptr<ServiceLog> service_log_;
+  std::unique_ptr<CircuitWatch> circuit_watch_;
 };
 
 }  // namespace sluice::controlplane

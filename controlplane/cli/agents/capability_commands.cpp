@@ -85,6 +85,10 @@ std::string percent(double share) {
 
 std::string member_name(const api::CapabilityMember& m) {
   const std::string name = name_or_id(m.name(), m.id());
+  if (m.ejected() != 0 && m.endpoint().empty()) {
+    return fmt::format("router {} ({}, {} ejected)", name, counted(m.agents(), "agent"),
+                       with_commas(m.ejected()));
+  }
   return m.agents() == 0 ? name : fmt::format("router {} ({})", name, counted(m.agents(), "agent"));
 }
 

@@ -158,6 +158,10 @@ std::string CallStats::answer(const std::string& question, std::uint64_t now_ns)
       *service.mutable_jobs() = jobs_->services.at(*key);
     if (key->kind != ServiceKind::kCapability) continue;
     describe_members(*key, asked.deep(), service, reply);
+    if (asked.circuits() && parts_.census) {
+      if (const auto address = Expression::parse(key->name))
+        write(parts_.census({address->id(), key->tenant}), *service.mutable_circuits());
+    }
     const Thresholds own = thresholds_of(key->tenant, key->name);
     if (own.error_percent != Thresholds().error_percent)
       service.set_error_percent(own.error_percent);

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -14,6 +15,8 @@
 #include "controlplane/registry/call_reports.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/tenants.hpp"
+#include "controlplane/routing/tables/circuit_census.hpp"
+#include "controlplane/routing/tables/roster.hpp"
 
 namespace sluice::config {
 struct Capability;
@@ -46,6 +49,8 @@ class CallStats final : private controlplane::RegistryObserver {
     const controlplane::AddressLeases* expressions = nullptr;
     // These settings can override a capability's health thresholds.
     const std::vector<config::Capability>* configured = nullptr;
+    // Describes this router's replicas of a service for the circuit breakers of all routers.
+    std::function<controlplane::CircuitCensus(const controlplane::RosterKey&)> census = {};
   };
   CallStats(const Parts& parts, controlplane::Time start);
   ~CallStats() override { parts_.reports.observe(nullptr); }

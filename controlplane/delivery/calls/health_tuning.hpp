@@ -58,6 +58,10 @@ struct HealthTuning {
   static constexpr double kQuickQuantile = 0.99;
   static constexpr std::uint64_t kQuickUs = kOverdueAfterUs / 2;
 
+  // Timeouts eject a replica only if its calls typically last this long, which is a second less the
+  // error of the histogram. They must also last kLeastSlowFactor times as long as at the others.
+  static constexpr std::uint64_t kFairTimeoutNs = 800 * kNsPerMs;
+
   // This many network round trips are deducted from a replica's duration before it is compared.
   static constexpr std::uint64_t kDeductedRoundTrips = 2;
   // The distance of the other replicas lowers the slow factor, but not below these values. The

@@ -45,6 +45,14 @@ void add_fields(const google::protobuf::RepeatedField<std::uint64_t>& from,
     if (index < from.size()) add_saturating(to.*field, from[index++]);
 }
 
+void add_ids(const google::protobuf::RepeatedPtrField<std::string>& from, std::set<Id>& to) {
+  std::size_t seen = 0;
+  for (const std::string& bytes : from) {
+    if (seen++ == controlplane::CircuitCensus::kMostHeld) break;
+    if (bytes.size() == sizeof(Id)) to.insert(load<Id>(bytes.data()));
+  }
+}
+
 std::uint64_t rounded(double count) {
   double valid = 0;
   add(count, valid);
@@ -161,6 +169,15 @@ Incident read(const stats::Incident& incident) {
   return found;
 }
 
+void write(const controlplane::CircuitCensus& census, stats::Circuits& to) {
+  to.set_registered(static_cast<std::uint32_t>(census.registered));
+  to.set_available(static_cast<std::uint32_t>(census.available));
+  for (const Id& id : census.ejected)
+    to.add_ejected(bytes_of(id));
+  for (const Id& id : census.claimed)
+    to.add_claimed(bytes_of(id));
+}
+
 void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Service& to) {
   const CallRates rates = calls.rates(now_s);
   to.set_calls_per_second(rates.calls);
@@ -220,6 +237,13 @@ void add(const stats::Outcomes& from, RecentOutcomes& to) {
   add_fields(from.latest(), to.latest);
   to.streak += from.streak();
   to.is_fresh = to.is_fresh || from.fresh();
+}
+
+void add(const stats::Circuits& from, controlplane::CircuitCensus& to) {
+  to.registered += from.registered();
+  to.available += from.available();
+  add_ids(from.ejected(), to.ejected);
+  add_ids(from.claimed(), to.claimed);
 }
 
 void add(double from, double& to) {

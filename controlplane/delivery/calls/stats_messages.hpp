@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "controlplane/delivery/calls/service_calls.hpp"
+#include "controlplane/routing/tables/circuit_census.hpp"
 #include "stats.pb.h"
 
 namespace sluice::calls {
@@ -51,6 +52,7 @@ void write(const ServiceKey& key, stats::Key& to);
 std::optional<ServiceKey> read(const stats::Key& key);  // Returns nullopt for an invalid key.
 void write(const Incident& incident, stats::Incident& to);
 Incident read(const stats::Incident& incident);
+void write(const controlplane::CircuitCensus& census, stats::Circuits& to);
 // With `deep`, it also writes the tools, errors and history.
 void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Service& to);
 
@@ -58,6 +60,7 @@ void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Ser
 void add(const stats::Histogram& from, Histogram<std::uint64_t>& to);
 void add(const stats::Figures& from, Figures& to);
 void add(const stats::Outcomes& from, RecentOutcomes& to);
+void add(const stats::Circuits& from, controlplane::CircuitCensus& to);
 void add(double from, double& to);
 // Cuts a text to the length of a name, and replaces what is not printable.
 std::string safe_text(const std::string& text);

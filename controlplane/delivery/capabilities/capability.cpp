@@ -6,13 +6,14 @@ namespace sluice::controlplane {
 
 CapabilityGroups::CapabilityGroups(Directory& directory, const Forwarding& forwarding,
                                    const Peers& peers, Programmer& programmer,
-                                   const Tenants& tenants)
+                                   const Tenants& tenants, CircuitBreaker::ProgramOf program_of)
     : agents_(directory.agents()),
       programmer_(programmer),
       shares_(directory.admission().shares()),
       small_(directory, forwarding, peers, programmer),
       any_size_({directory, forwarding, peers, programmer, tenants, book_, shares_}),
       failed_(directory.agents(), any_size_, programmer.members()),
+      breaker_(directory.agents(), any_size_, book_, std::move(program_of)),
       shared_(book_, any_size_, shares_.time),
       active_(&any_size_) {
   small_.stop();

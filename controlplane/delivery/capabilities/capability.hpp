@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "controlplane/delivery/capabilities/address_book.hpp"
+#include "controlplane/delivery/capabilities/circuit_breaker.hpp"
 #include "controlplane/delivery/capabilities/failed_members.hpp"
 #include "controlplane/delivery/capabilities/groups.hpp"
 #include "controlplane/delivery/capabilities/member_groups.hpp"
@@ -24,7 +25,8 @@ namespace sluice::controlplane {
 class CapabilityGroups final : public RegistryObserver, public AddressLeases {
  public:
   CapabilityGroups(Directory& directory, const Forwarding& forwarding, const Peers& peers,
-                   Programmer& programmer, const Tenants& tenants);
+                   Programmer& programmer, const Tenants& tenants,
+                   CircuitBreaker::ProgramOf program_of);
   CapabilityGroups(const CapabilityGroups&) = delete;
   CapabilityGroups& operator=(const CapabilityGroups&) = delete;
 
@@ -50,6 +52,7 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
     shared_.catch_up();
     any_size_.tick(now_ns);
     failed_.tick(now_ns);
+    breaker_.tick(now_ns);
   }
   // Call this for every event of the dataplane.
   void on_event(const link::Event& event);
@@ -96,6 +99,8 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   MemberGroups& any_size() { return any_size_; }
   FailedMembers& failed() { return failed_; }
   const FailedMembers& failed() const { return failed_; }
+  CircuitBreaker& breaker() { return breaker_; }
+  const CircuitBreaker& breaker() const { return breaker_; }
   SharedExpressions& shared() { return shared_; }
 
  private:
@@ -122,6 +127,7 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   Groups small_;
   MemberGroups any_size_;
   FailedMembers failed_;
+  CircuitBreaker breaker_;
   SharedExpressions shared_;
   GroupKeeper* active_;
   const RouterMembers* routers_ = nullptr;

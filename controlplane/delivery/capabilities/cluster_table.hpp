@@ -27,6 +27,7 @@ struct FarMember {
   std::uint32_t vacancy = kNoIndex;
 
   std::uint32_t weight() const { return roster ? roster->weight : agents; }
+  std::uint32_t ejected() const { return roster ? roster->ejected : 0; }
   bool lists_replicas() const { return relay != kNoIndex && vacancy != kNoIndex; }
 
   friend bool operator==(const FarMember&, const FarMember&) = default;

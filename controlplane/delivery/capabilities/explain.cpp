@@ -33,6 +33,11 @@ bool is_preceded(const AddressGroup* group) {
   return group != nullptr && !group->others.empty() && group->entries.edge != group->next.edge;
 }
 
+Candidacy state_of(const FarMember& router, bool is_second) {
+  if (router.weight() == 0 && router.ejected() != 0) return Candidacy::kEjected;
+  return is_second ? Candidacy::kSecond : Candidacy::kUsable;
+}
+
 // Returns how many of the slots each member has.
 std::map<std::uint32_t, std::size_t> count_slots(std::span<const std::uint32_t> slots) {
   std::map<std::uint32_t, std::size_t> counts;
@@ -46,7 +51,8 @@ std::map<std::uint32_t, std::size_t> count_slots(std::span<const std::uint32_t> 
 void pass_on_shares(std::vector<Candidate>& candidates, double skipped) {
   for (Candidate& candidate : candidates) {
     if (candidate.state == Candidacy::kDown || candidate.state == Candidacy::kNoPath ||
-        candidate.state == Candidacy::kRefusing || candidate.state == Candidacy::kOverdue) {
+        candidate.state == Candidacy::kRefusing || candidate.state == Candidacy::kOverdue ||
+        candidate.state == Candidacy::kEjected) {
       skipped += std::exchange(candidate.share, 0);
     }
   }
@@ -68,7 +74,8 @@ std::string_view to_string(Candidacy candidacy) noexcept {
       "it is the sender",
       "the tenant may not address it",
       "it does not offer the capabilities that the address requires",
-      "it is chosen only if no member of the sender's own tenant is available"};
+      "it is chosen only if no member of the sender's own tenant is available",
+      "it fails too many calls, so the circuit breaker has taken it out of rotation"};
   return kNames[static_cast<std::size_t>(candidacy)];
 }
 
@@ -91,6 +98,7 @@ Candidacy explain_one(const ExplainParts& parts, const Expression& expression, s
   if (parts.capabilities.failed().is_left_out(slot)) return Candidacy::kRefusing;
   if (parts.capabilities.failed().is_overdue(slot)) return Candidacy::kOverdue;
   if (is_draining(parts.agents, slot)) return Candidacy::kDraining;
+  if (parts.capabilities.any_size().is_ejected(expression.id(), slot)) return Candidacy::kEjected;
   if (agent.tenant != tenant &&
       is_preceded(group_for(parts.capabilities.any_size().find(expression.id()), tenant))) {
     return Candidacy::kSecond;
@@ -117,7 +125,8 @@ Explanation explain(const ExplainParts& parts, const Expression& expression, std
     for (const auto& name : parts.agents.capabilities().names_of(agent.capabilities))
       read_trait(name, traits);
     member.weight = traits.weight;
-    found.emplace(slot, Candidate{member, agent.id, state});
+    found.emplace(slot,
+                  Candidate{member, agent.id, state, 0, state == Candidacy::kEjected ? 1U : 0U});
     return found.size() < kMostSeen;
   });
 
@@ -142,9 +151,8 @@ Explanation explain(const ExplainParts& parts, const Expression& expression, std
       GroupMember member = shown->member;
       member.weight = far.weight();
       const bool is_second = far.tenant != tenant && is_preceded(group);
-      result.candidates.push_back({member, shown->spec.id,
-                                   is_second ? Candidacy::kSecond : Candidacy::kUsable,
-                                   shares[far.member]});
+      result.candidates.push_back(
+          {member, shown->spec.id, state_of(far, is_second), shares[far.member], far.ejected()});
     }
   }
   for (auto& [slot, candidate] : found) {

@@ -22,6 +22,7 @@ enum class Candidacy : std::uint8_t {
   kOtherTenant,  // the sender's tenant may not address it
   kNoMatch,      // it does not offer what the address needs
   kSecond,       // it belongs to another tenant, and the sender's own has members
+  kEjected,      // the circuit breaker has taken it out of rotation
 };
 std::string_view to_string(Candidacy candidacy) noexcept;
 
@@ -29,7 +30,8 @@ struct Candidate {
   GroupMember member;
   Id id;
   Candidacy state = Candidacy::kUsable;
-  double share = 0;  // of the messages or routing keys
+  double share = 0;           // of the messages or routing keys
+  std::uint32_t ejected = 0;  // Counts the ejected replicas that the member stands for.
 };
 
 struct Explanation {

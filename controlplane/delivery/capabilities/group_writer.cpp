@@ -1,6 +1,7 @@
 #include "controlplane/delivery/capabilities/group_writer.hpp"
 
 #include <algorithm>
+#include <array>
 #include <bit>
 #include <charconv>
 #include <map>
@@ -30,6 +31,15 @@ std::optional<std::uint32_t> number_in(std::string_view text, std::uint32_t leas
 bool has_key_owners(const FarMember& far) {
   if (far.agents == 0) return false;
   return !far.lists_replicas() || std::ranges::any_of(far.roster->replicas, &ListedReplica::usable);
+}
+
+// Returns whether messages from agents have other members than messages from routers.
+bool has_edge(const AddressGroup& group) {
+  return !group.far.empty() || group.next.edge != group.next.trunk;
+}
+
+std::uint32_t first_of(std::uint32_t handle, std::uint32_t otherwise) {
+  return handle != kNoIndex ? handle : otherwise;
 }
 
 }  // namespace
@@ -105,7 +115,13 @@ void GroupWriter::add(AddressGroup& group, std::uint32_t member) {
   group.dirty = true;
 }
 
+void GroupWriter::add_ejected(AddressGroup& group, std::uint32_t member) {
+  group.ejected.push_back(member);
+  group.dirty = true;
+}
+
 void GroupWriter::take_out(AddressGroup& group, std::uint32_t member) {
+  if (std::erase(group.ejected, member) > 0) group.dirty = true;
   if (!group.plain) {
     if (std::erase(group.members, member) > 0) group.dirty = true;
     return;
@@ -117,6 +133,7 @@ void GroupWriter::take_out(AddressGroup& group, std::uint32_t member) {
 void GroupWriter::clear(AddressGroup& group) {
   if (group.plain) programmer_.groups().assign(group.local, {});
   group.members.clear();
+  group.ejected.clear();
   group.dirty = true;
 }
 
@@ -237,7 +254,7 @@ std::optional<ClusterTable> GroupWriter::cluster_table(const AddressGroup& group
 
 // Returns the slots of each tier, in which another router stands for all its members.
 std::vector<GroupWriter::Slots> GroupWriter::slots_by_router(const AddressGroup& group) const {
-  if (group.far.empty() && group.next.edge == group.next.trunk) return {};
+  if (!has_edge(group)) return {};
   const std::vector<Tier> all = tiers(group);
   if (all.size() == 1 && group.settings.policy == GroupPolicy::kHash)
     return {sticky_over_routers(group)};
@@ -269,8 +286,52 @@ Result<std::uint32_t> GroupWriter::define(std::uint32_t known, const Id& address
   return programmer_.groups().define(key, group.settings.policy, next);
 }
 
+// Returns the handle of the reserve group, or kNoIndex if there is none. A full table must not cost
+// the address its other groups, so that is no error.
+std::uint32_t GroupWriter::build_reserve(const Id& address, const AddressGroup& group,
+                                         const Id& secret, std::span<const Share> shares,
+                                         std::uint32_t next, std::uint32_t known) {
+  if (shares.empty()) return kNoIndex;
+  // The other groups keep the keys that they have without a reserve.
+  Id own_secret = secret;
+  own_secret.bytes[13] ^= 1;
+  const auto reserve = define(known, address, group, own_secret, next);
+  if (!reserve) {
+    programmer_.tell_problem(reserve.error());
+    return kNoIndex;
+  }
+  programmer_.groups().assign(*reserve, slots_for(group.settings.policy, shares));
+  return *reserve;
+}
+
+void GroupWriter::build_reserves(const Id& address, AddressGroup& group) {
+  std::vector<Share> shares;
+  for (const auto member : group.ejected)
+    shares.push_back({member, 1, {}});
+  group.local_reserve =
+      build_reserve(address, group, secrets_.trunk, shares, group.next.trunk, group.local_reserve);
+  if (!has_edge(group)) shares.clear();
+  for (const FarMember& far : group.far)
+    if (far.ejected() != 0) shares.push_back({far.member, 1, {}});
+  group.edge_reserve =
+      build_reserve(address, group, secrets_.edge, shares, group.next.edge, group.edge_reserve);
+}
+
 Result<std::size_t> GroupWriter::build(const Id& address, AddressGroup& group) {
-  const auto local = define(group.local, address, group, secrets_.trunk, group.next.trunk);
+  const std::array reserves{group.local_reserve, group.edge_reserve};
+  build_reserves(address, group);
+  auto made = build_rotation(address, group);
+  // A group is dropped only after those that it has followed.
+  for (const std::uint32_t handle : reserves) {
+    if (handle != kNoIndex && handle != group.local_reserve && handle != group.edge_reserve)
+      programmer_.groups().drop(handle);
+  }
+  return made;
+}
+
+Result<std::size_t> GroupWriter::build_rotation(const Id& address, AddressGroup& group) {
+  const auto local = define(group.local, address, group, secrets_.trunk,
+                            first_of(group.local_reserve, group.next.trunk));
   if (!local) return std::unexpected(local.error());
   const auto shares = local_shares(group);
   group.local = *local;
@@ -305,8 +366,9 @@ Result<std::size_t> GroupWriter::build(const Id& address, AddressGroup& group) {
   if (auto ok = build_edge(address, group, std::move(edge)); !ok)
     return std::unexpected(ok.error());
   // Routes skip a group without members, in which the workers would search the slow way.
-  const bool is_skipped = shares.empty() && group.next.trunk != kNoIndex;
+  const bool is_skipped = shares.empty() && group.ejected.empty() && group.next.trunk != kNoIndex;
   group.entries = is_skipped ? group.next : GroupEntries{group.local, group.local};
+  group.entries.edge = first_of(group.edge_reserve, group.entries.edge);
   if (!group.edge.empty()) {
     group.entries.edge = group.edge.front();
     group.entries.farther =
@@ -336,7 +398,7 @@ Status GroupWriter::build_edge(const Id& address, AddressGroup& group, std::vect
     groups.drop(group.edge.back());
     group.edge.pop_back();
   }
-  std::uint32_t next = group.next.edge;
+  std::uint32_t next = first_of(group.edge_reserve, group.next.edge);
   group.edge.resize(tiers.size(), kNoIndex);
   for (std::size_t i = tiers.size(); i-- > 0;) {
     const auto edge = define(group.edge[i], address, group, secrets_.edge, next);
@@ -378,9 +440,9 @@ void GroupWriter::remove_routes(const Id& address, std::span<const std::uint16_t
 void GroupWriter::drop(AddressGroup& group) {
   for (const auto edge : group.edge)
     programmer_.groups().drop(edge);
-  if (group.local != kNoIndex) programmer_.groups().drop(group.local);
+  for (std::uint32_t* handle : {&group.local, &group.local_reserve, &group.edge_reserve})
+    if (*handle != kNoIndex) programmer_.groups().drop(std::exchange(*handle, kNoIndex));
   group.edge.clear();
-  group.local = kNoIndex;
   group.entries = {};
 }
 

@@ -66,6 +66,11 @@ struct AddressGroup {
   std::uint16_t weight = 1;
   std::vector<std::uint32_t> members;
   std::vector<FarMember> far;
+  // These members of this router are out of rotation. They are in the reserve groups, which follow
+  // all others, so they get only broadcasts and the messages that no other member can take.
+  std::vector<std::uint32_t> ejected;
+  std::uint32_t local_reserve = kNoIndex;
+  std::uint32_t edge_reserve = kNoIndex;  // This one also has the routers with ejected replicas.
   GroupEntries entries;
   GroupEntries next;  // of the group that follows
   bool dirty = true;  // build() must be called
@@ -117,6 +122,7 @@ class GroupWriter {
   // Each of these functions adds or removes a member of this router, and sets `dirty` if the slots
   // must be built again.
   void add(AddressGroup& group, std::uint32_t member);
+  static void add_ejected(AddressGroup& group, std::uint32_t member);
   void take_out(AddressGroup& group, std::uint32_t member);
   void clear(AddressGroup& group);  // removes all members of this router
   std::span<const std::uint32_t> members(const AddressGroup& group) const;
@@ -151,6 +157,11 @@ class GroupWriter {
   std::vector<Tier> tiers(const AddressGroup& group) const;
   std::optional<ClusterTable> cluster_table(const AddressGroup& group) const;
   std::vector<Slots> slots_by_router(const AddressGroup& group) const;
+  std::uint32_t build_reserve(const Id& address, const AddressGroup& group, const Id& secret,
+                              std::span<const Share> shares, std::uint32_t next,
+                              std::uint32_t known);
+  void build_reserves(const Id& address, AddressGroup& group);
+  Result<std::size_t> build_rotation(const Id& address, AddressGroup& group);
   Status build_edge(const Id& address, AddressGroup& group, std::vector<Slots> tiers);
   Status set_routes(const Id& address, const AddressGroup& group);
 

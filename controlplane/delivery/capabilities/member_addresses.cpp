@@ -179,8 +179,11 @@ void MemberGroups::fill(std::uint32_t number, AddressGroup& group) const {
     return true;
   });
   sort_once_each(slots);
-  for (const auto slot : slots)
-    if (serves(group, seats_[slot].member)) group.members.push_back(seats_[slot].member);
+  for (const auto slot : slots) {
+    const std::uint32_t member = seats_[slot].member;
+    if (!serves(group, member)) continue;
+    (ejected_.contains({number, member}) ? group.ejected : group.members).push_back(member);
+  }
   group.filled = true;
   group.dirty = true;
   group.crowded = false;
@@ -333,6 +336,7 @@ void MemberGroups::crowd_out(std::uint32_t number, AddressGroup& group) {
   writer_.drop(group);
   refund(group);
   group.members = std::vector<std::uint32_t>();
+  group.ejected.clear();
   group.far.clear();
   group.plain = false;
   group.filled = false;

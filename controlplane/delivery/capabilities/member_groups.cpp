@@ -26,13 +26,6 @@ bool contains(const auto& sorted, auto value) {
   return std::ranges::binary_search(sorted, value);
 }
 
-// Visits the groups whose members may be agents of this tenant.
-void for_each_group(Address& address, std::uint16_t tenant, const auto& visit) {
-  const auto tenant_of = [](const auto& entry) { return entry.first; };
-  for (const auto& entry : std::ranges::equal_range(address.by_tenant, tenant, {}, tenant_of))
-    if (address.groups[entry.second].filled) visit(address.groups[entry.second]);
-}
-
 }  // namespace
 
 MemberGroups::MemberGroups(const Parts& parts)
@@ -379,6 +372,7 @@ void MemberGroups::leave(std::uint32_t number, const Seat& seat, std::uint16_t t
   note_roster(number, tenant);
   if (address.agents == 0 || address.groups.empty()) touch(number, tenant);
   if (seat.place != Place::kMember) return;
+  ejected_.erase({number, seat.member});
   for_each_group(address, tenant, [&](AddressGroup& group) {
     writer_.take_out(group, seat.member);
     if (group.dirty) touch(number, tenant);
@@ -478,6 +472,7 @@ void MemberGroups::stop() {
   handed_over_.clear();
   drains_.clear();
   fits_.clear();
+  ejected_.clear();
   while (const auto next = dirty_.take([](std::uint16_t) { return true; }))
     if (next->second.is_waiter) pass_waiter(next->second.number);
 }

@@ -6,6 +6,7 @@
 // there is no room in that share. Control thread only.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -51,6 +52,13 @@ struct Address {
   bool counted = false;       // is an expression: see MemberGroups::fits()
   bool needs_roster = false;  // a count did not describe its members at some time
 };
+
+// Visits the groups whose members may be agents of this tenant.
+void for_each_group(Address& address, std::uint16_t tenant, const auto& visit) {
+  const auto tenant_of = [](const auto& entry) { return entry.first; };
+  for (const auto& entry : std::ranges::equal_range(address.by_tenant, tenant, {}, tenant_of))
+    if (address.groups[entry.second].filled) visit(address.groups[entry.second]);
+}
 
 class MemberGroups final : public GroupKeeper {
  public:
@@ -123,6 +131,18 @@ class MemberGroups final : public GroupKeeper {
   const std::map<RosterKey, std::uint8_t>& loads() const { return loads_; }
   // Takes a member out of the choice, or back into it. The member keeps its slots.
   void set_usable(std::uint32_t slot, bool usable);
+  // Takes a member out of the rotation of one address, or puts it back; see AddressGroup::ejected.
+  // The ejection also ends when the member leaves the address.
+  void set_ejected(const Id& address, std::uint32_t slot, bool ejected);
+  bool is_ejected(const Id& address, std::uint32_t slot) const;
+  // Returns whether this agent is a member of the address.
+  bool is_member(const Id& address, std::uint32_t slot) const;
+  struct ReplicaCount {
+    std::uint32_t registered = 0;
+    std::uint32_t available = 0;  // These are usable and not drained, but may be ejected.
+  };
+  // Counts this router's replicas, up to Roster::kMaxReplicas.
+  ReplicaCount count_replicas(const RosterKey& key) const;
   // Makes other routers stop choosing an agent that is about to be removed here. If the agent
   // stays, they resume a second after `remove_ns`.
   void note_departing(const Id& agent, std::uint64_t remove_ns);
@@ -203,6 +223,7 @@ class MemberGroups final : public GroupKeeper {
   std::optional<std::uint32_t> listed_drain_s(const Id& address) const;
   bool keeps_keys(std::uint32_t member, std::uint32_t drain_s) const;
   bool is_usable(std::uint32_t slot) const;
+  std::set<std::uint32_t> replicas_of(const RosterKey& key) const;
   void note_roster(std::uint32_t number, std::uint16_t tenant) const;
   void note_rosters(std::uint32_t number) const;
   void announce_usability(std::uint32_t slot);
@@ -271,6 +292,7 @@ class MemberGroups final : public GroupKeeper {
   std::unordered_map<std::uint32_t, std::uint64_t> departing_until_ns_;  // by member
   std::unordered_map<std::uint32_t, Fits> fits_;                         // by expression
   std::map<RosterKey, std::uint8_t> loads_;
+  std::set<std::pair<std::uint32_t, std::uint32_t>> ejected_;  // address and member
   std::function<void(const Id&)> fits_changed_;
   std::function<void(const RosterKey&)> roster_changed_;
   std::uint64_t now_ns_ = 0;

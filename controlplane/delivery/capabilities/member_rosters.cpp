@@ -38,7 +38,8 @@ bool MemberGroups::is_usable(std::uint32_t slot) const {
          !departing_until_ns_.contains(seat.member);
 }
 
-OwnRoster MemberGroups::roster(const RosterKey& key) const {
+// Returns the slots of this router's replicas, but at most one more than a roster can have.
+std::set<std::uint32_t> MemberGroups::replicas_of(const RosterKey& key) const {
   std::set<std::uint32_t> slots;
   if (const auto known = by_id_.find(key.first); known != by_id_.end()) {
     visit_holders(known->second, std::span(&key.second, 1), [&](std::uint32_t slot) {
@@ -47,6 +48,11 @@ OwnRoster MemberGroups::roster(const RosterKey& key) const {
       return slots.size() <= Roster::kMaxReplicas;
     });
   }
+  return slots;
+}
+
+OwnRoster MemberGroups::roster(const RosterKey& key) const {
+  const std::set<std::uint32_t> slots = replicas_of(key);
   if (slots.size() > Roster::kMaxReplicas) return {std::nullopt, slots.size()};
   // Through this list, a drain follows the agent to its next router.
   const bool lists_drained = key.first == id_of_name(kDrainingName);
@@ -55,6 +61,10 @@ OwnRoster MemberGroups::roster(const RosterKey& key) const {
   for (const std::uint32_t slot : slots) {
     const Seat& seat = seats_[slot];
     const MemberTraits& traits = cohorts_[seat.set].traits;
+    if (is_ejected(key.first, slot)) {
+      if (is_usable(slot) && !traits.draining) ++result.ejected;
+      continue;
+    }
     if (is_usable(slot) && !traits.draining) result.weight += traits.weight;
     const bool owns_keys = seat.place == Place::kMember
                                ? keeps_keys(seat.member, drain_s.value_or(0))
@@ -67,7 +77,7 @@ OwnRoster MemberGroups::roster(const RosterKey& key) const {
   if (const auto load = loads_.find(key); load != loads_.end() && !result.has_list)
     result.load = load->second;
   const auto usable = [this](std::uint32_t slot) { return is_usable(slot); };
-  const bool count_suffices = !result.has_list && result.load == 0 &&
+  const bool count_suffices = !result.has_list && result.load == 0 && result.ejected == 0 &&
                               result.weight == slots.size() && std::ranges::all_of(slots, usable);
   if (count_suffices) return {std::nullopt, slots.size()};
   result.weight = rounded(result.weight);
@@ -82,7 +92,8 @@ std::vector<std::uint32_t> MemberGroups::sample(const RosterKey& key, std::size_
   std::size_t tries = 16 * count;
   visit_holders(known->second, std::span(&key.second, 1), [&](std::uint32_t slot) {
     const std::uint32_t member = member_of(slot);
-    if (member != kNoIndex && is_usable(slot) && !drains_.contains(member))
+    if (member != kNoIndex && is_usable(slot) && !drains_.contains(member) &&
+        !ejected_.contains({known->second, member}))
       members.push_back(member);
     return members.size() < count && --tries != 0;
   });

@@ -40,6 +40,7 @@ struct Roster {
   bool has_list = false;
   std::vector<ListedReplica> replicas;  // Those that own routing keys, sorted by id.
   std::uint8_t load = 0;                // The mean over the replicas, for the policy least.
+  std::uint32_t ejected = 0;  // These replicas are out of rotation, but still get broadcasts.
 
   friend bool operator==(const Roster&, const Roster&) = default;
 };

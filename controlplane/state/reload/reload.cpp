@@ -134,6 +134,7 @@ Reloader::Outcome Reload::apply_now(config::Takeover taken) {
     return refuse_reload(Error(ok.error()).within(kInPart));
   }
   parts_.groups.configure(addresses_of(next));
+  parts_.groups.breaker().configure(next.capabilities);
   parts_.log.set_level(next.log.level);
   parts_.images.set_policy(next);
   parts_.dead_letters.configure(next);

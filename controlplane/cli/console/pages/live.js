@@ -33,7 +33,8 @@ function withCulpritsFirst(problems) {
     problems.some(({name, service, tenant}) =>
       name === 'service_affected' && service === one.service && tenant === one.tenant);
   return problems.filter((one) => !isEffect(one))
-    .map((one) => ['service_impaired', 'replica_impaired'].includes(one.name) ? {...one, severity: 'warn'} : one);
+    .map((one) => ['service_impaired', 'replica_impaired', 'replica_ejected'].includes(one.name) ?
+      {...one, severity: 'warn'} : one);
 }
 
 function judge({answer, error}, rates) {

@@ -13,6 +13,7 @@ constexpr std::size_t kMaxRosterWork = 20 * kRosterWorkPerTick;  // A tenant wai
 void write_roster(const controlplane::Roster& roster, Rosters::Entry& entry) {
   entry.set_weight(roster.weight);
   entry.set_load(roster.load);
+  entry.set_ejected(roster.ejected);
   entry.set_has_list(roster.has_list);
   for (const controlplane::ListedReplica& replica : roster.replicas) {
     Rosters::Member& member = *entry.add_members();
@@ -28,6 +29,7 @@ std::optional<controlplane::Roster> read_roster(const Rosters::Entry& entry) {
   if (entry.removed()) return std::nullopt;
   controlplane::Roster roster{entry.weight(), entry.has_list(), {}};
   roster.load = static_cast<std::uint8_t>(std::min<std::uint32_t>(entry.load(), UINT8_MAX));
+  roster.ejected = entry.ejected();
   for (const Rosters::Member& member : entry.members()) {
     roster.replicas.push_back({.id = load<Id>(member.id().data()),
                                .weight = member.weight(),

@@ -22,6 +22,19 @@ TEST(Capabilities, AreReadAndShown) {
   EXPECT_EQ(good(show_yaml(config)).capabilities, config.capabilities);
 }
 
+TEST(Capabilities, TheCircuitBreakerIsOffByDefaultAndSetsNoPolicy) {
+  EXPECT_FALSE(show_yaml(good(with_capabilities("{address: a}"))).contains("circuit-breaker"));
+  const Config config = good(with_capabilities("{address: a, circuit-breaker: true}"));
+  EXPECT_TRUE(config.capabilities.at(0).circuit_breaker);
+  EXPECT_FALSE(config.capabilities.at(0).sets_policy);
+  EXPECT_EQ(good(show_yaml(config)).capabilities, config.capabilities);
+  for (const std::string other : {"policy: range", "error-percent: 0"}) {
+    EXPECT_TRUE(
+        only_mistake(with_capabilities("{address: a, circuit-breaker: true, " + other + "}"))
+            .contains("capabilities[0].circuit-breaker: "));
+  }
+}
+
 TEST(Capabilities, MistakesSayWhatIsWrongWithTheAddress) {
   EXPECT_EQ(only_mistake(with_capabilities("{address: a and}")),
             "f:9:15: capabilities[0].address: expression: a name is missing at the end");

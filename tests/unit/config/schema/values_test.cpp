@@ -477,7 +477,7 @@ TEST(Table, EveryKeyHasHelpAndSensibleBounds) {
     }
   };
   for_each(kConfigKeys, [&](const auto& entry) { visit(visit, entry); });
-  EXPECT_EQ(keys, 172U);
+  EXPECT_EQ(keys, 173U);
 }
 
 }  // namespace

@@ -128,7 +128,9 @@ struct ChurnRouter {
   NextHopTable next_hops{programmer, kernel, registry.contacts, {0}};
   Peers peers{next_hops, programmer.router()};
   Forwarding forwarding{registry.agents(), next_hops, peers, programmer};
-  CapabilityGroups groups{registry.directory, forwarding, peers, programmer, tenants};
+  CapabilityGroups groups{
+      registry.directory, forwarding, peers,
+      programmer,         tenants,    [](std::uint32_t) { return std::uint16_t{0}; }};
   WiredInBand wired{registry, tenants, {}, &groups};
   FakeTables dataplane;
   std::unique_ptr<Persistence> persistence;

@@ -296,6 +296,8 @@ const std::vector<Cause>& all_causes() {
        [](R& r) { toy::add_service(r, api::HEALTH_FAILING, "calls fail").set_partial(true); }},
       {"replica_impaired", "is slow",
        [](R& r) { toy::add_service(r, api::HEALTH_DEGRADED, "is slow").set_partial(true); }},
+      {"replica_ejected", "out of rotation: a/b/orders/1, 2 at other routers",
+       [](R& r) { r.facts.ejections.push_back({1, "orders", {"a/b/orders/1"}, 2}); }},
       {"service_affected", "calls fail",
        [](R& r) {
          toy::add_service(r, api::HEALTH_FAILING, "calls fail").set_partial(true);

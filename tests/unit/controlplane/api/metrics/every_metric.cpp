@@ -177,7 +177,9 @@ std::vector<prometheus::MetricFamily> every_metric() {
   calls::ReportingRouter router;
   for (const auto reason : {CallFailure::kToolError, CallFailure::kCancelled})
     router.report({.to = "files", .failed = 1, .reason = reason, .tool = "read"});
-  add(collect_calls(copy_calls(router.call_stats)));
+  CallMetrics call_figures = copy_calls(router.call_stats);
+  call_figures.guarded.push_back({.tenant = kTenant, .address = "files"});
+  add(collect_calls(call_figures));
   replication::FleetStatus fleet;
   fleet.routers.resize(1);
   add(collect_exchange(fleet, {}));

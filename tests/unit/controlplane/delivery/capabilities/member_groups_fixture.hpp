@@ -75,7 +75,10 @@ class MemberGroupsTest : public ForwardingTest {
 
   static constexpr CapabilitySecrets kSecrets{Id{{1, 2, 3}}, Id{{4, 5, 6}}};
   Tenants tenants_;
-  CapabilityGroups capabilities_{registry_.directory, forwarding_, peers_, programmer_, tenants_};
+  std::uint16_t program_ = 0;  // of every agent
+  CapabilityGroups capabilities_{
+      registry_.directory, forwarding_, peers_,
+      programmer_,         tenants_,    [this](std::uint32_t) { return program_; }};
   FakeTables tables_;
   std::uint8_t sync_ = 0;
 };
