@@ -25,6 +25,7 @@ void Replication::tick(std::uint64_t now_ns) {
   drains_.tick(now_ns);
   measure_round_trip(now_ns);
   announce_round_trip(now_ns);
+  finder_.set_announced_round_trip(announced_round_trip_ns_);
   report_unreachable();
   all_know_rosters_ = std::ranges::none_of(peers_, [this](const auto& entry) {
     return entry.second.connected && !replica_.peer(entry.second.number).knows_rosters_and_pings;

@@ -133,6 +133,7 @@ class Finder final : public controlplane::AgentFinder, public controlplane::Sele
   void set_round_trip(std::uint32_t router, std::uint64_t ns, std::uint64_t queueing_ns) {
     questions_.set_round_trip(router, ns, queueing_ns);
   }
+  void set_announced_round_trip(std::uint64_t ns) { questions_.set_announced_round_trip(ns); }
   // Call this for each new connection.
   void reset(std::uint32_t router) { questions_.reset(router); }
 

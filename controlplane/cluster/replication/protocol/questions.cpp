@@ -24,8 +24,10 @@ void Questions::ask(Find question, std::span<const std::uint32_t> routers, std::
       open.answers.silent.push_back(number);
       continue;
     }
-    const std::uint64_t wait_ns = is_leased ? router.patience_ns(now_ns) : patience_ns;
-    open.waiting.push_back({number, now_ns + wait_ns + router.travel_ns()});
+    const std::uint64_t wait_ns =
+        is_leased ? std::min(router.patience_ns(now_ns) + router.travel_ns(), lease_limit_ns_)
+                  : patience_ns + router.travel_ns();
+    open.waiting.push_back({number, now_ns + wait_ns});
     if (!is_recall) router.asked(last_number_, now_ns);
   }
   if (open.waiting.empty()) return done(std::move(open.answers));

@@ -40,6 +40,9 @@ class Questions {
   void set_round_trip(std::uint32_t router, std::uint64_t ns, std::uint64_t queueing_ns = 0) {
     routers_[router].set_round_trip(ns, queueing_ns);
   }
+  // A publisher reports its own router as silent after a second and four of the round trips that it
+  // knows. A question for a lease therefore ends before that, even if a link has become slower.
+  void set_announced_round_trip(std::uint64_t ns) { lease_limit_ns_ = (900 * kNsPerMs) + (4 * ns); }
   // Call this for a new connection, on which no earlier question will be answered.
   void reset(std::uint32_t router) { routers_.erase(router); }
   std::uint64_t outage_ns(std::uint32_t router, std::uint64_t now_ns) const;
@@ -74,6 +77,7 @@ class Questions {
   std::unordered_map<std::uint64_t, Question> open_;  // by number
   controlplane::SharedRoom room_{kMostOpen};          // in open_
   std::uint64_t last_number_ = 0;
+  std::uint64_t lease_limit_ns_ = UINT64_MAX;
   std::unordered_map<std::uint32_t, Responsiveness> routers_;
 };
 

@@ -182,6 +182,16 @@ TEST_F(SlowRouterTest, ADistantRouterDoesNotLengthenTheWaitForAnother) {
   EXPECT_EQ(wait_for_lease_ms(), 800U);
 }
 
+TEST_F(SlowRouterTest, APublisherGetsItsAnswerBeforeItBlamesItsOwnRouter) {
+  questions_.set_round_trip(2, 300 * kNsPerMs);
+  questions_.set_announced_round_trip(80 * kNsPerMs);
+  EXPECT_EQ(wait_for_lease_ms(), 1220U);
+  questions_.reset(2);
+  questions_.set_round_trip(2, 300 * kNsPerMs);
+  questions_.set_announced_round_trip(300 * kNsPerMs);
+  EXPECT_EQ(wait_for_lease_ms(), 2000U);
+}
+
 TEST_F(SlowRouterTest, RecallsNeitherCauseNorHeedSilence) {
   Find recall;
   recall.set_changed("x");
