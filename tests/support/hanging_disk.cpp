@@ -1,5 +1,6 @@
 // A library to preload (LD_PRELOAD): while the file that SLUICE_DISK_HANGS names exists, calls that
-// sync, rename or delete a file do not return, as on a stalled volume. Any thread.
+// sync, rename or delete a file do not return, as on a stalled volume. While the file that
+// SLUICE_DISK_SLOW names exists, each sync takes 600 ms. Any thread.
 #include <fcntl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
@@ -16,15 +17,21 @@ int when_disk_answers(long call, Arguments... arguments) noexcept {
   return static_cast<int>(::syscall(call, arguments...));
 }
 
+int sync_file(long call, int fd) noexcept {
+  static const char* const path = std::getenv("SLUICE_DISK_SLOW");
+  if (path != nullptr && ::access(path, F_OK) == 0) ::usleep(600'000);
+  return when_disk_answers(call, fd);
+}
+
 }  // namespace
 
 extern "C" {
 
 int fsync(int fd) {
-  return when_disk_answers(SYS_fsync, fd);
+  return sync_file(SYS_fsync, fd);
 }
 int fdatasync(int fd) {
-  return when_disk_answers(SYS_fdatasync, fd);
+  return sync_file(SYS_fdatasync, fd);
 }
 int unlink(const char* name) noexcept {
   return when_disk_answers(SYS_unlinkat, AT_FDCWD, name, 0);

@@ -8,6 +8,9 @@
    it, or by a warning about loss at the time of the gap. Only posts and broadcasts may vanish unreported.
 4. If all operations in the ledger are planned, no call fails, and nothing is lost, repeated or reordered. Only a
    restart of the jobs daemon may repeat an attempt.
+5. A call, record or registration whose path avoids the faulty part neither fails nor slows down
+   (ledger_bystanders.py).
+6. If a part is degraded, the routers name that part, and no healthy one (ledger_diagnoses.py).
 
 Messages must also be intact, be encrypted if the tenant says so, reach only their addressees, end by their deadlines,
 and run no more often than their kind allows. The report groups the violations by rule, kind of message and fault, and
@@ -21,6 +24,8 @@ import sys
 import time
 
 from ledger import Ledger
+from ledger_bystanders import bystander_violations, probe_summary, untested_probes
+from ledger_diagnoses import diagnosis_violations
 from ledger_failures import count_violations, error_violations, is_late, result_violations, unexplained
 from ledger_faults import Harm
 from ledger_losses import TRANSIT_S, loss_violations
@@ -149,11 +154,27 @@ def print_history(ledger, message, receivers):
         print(f"    {clock(seconds)} {text}")
 
 
+def after_fault(ledger, seconds):
+    faults = ledger.faults_between(0, seconds)
+    if not faults:
+        return "before the first fault"
+    return f"after {faults[-1].name} {faults[-1].target} at {clock(faults[-1].began)}"
+
+
+def print_row_violations(ledger, found, examples):
+    groups = collections.defaultdict(list)
+    for rule, row in found:
+        groups[f"{rule}, {after_fault(ledger, row['time'])}"].append(row)
+    for title, rows in groups.items():
+        print(f"VIOLATION {title} ({len(rows)} times)")
+        for row in rows[:examples]:
+            print(f"    {clock(row['time'])} {json.dumps({key: row[key] for key in row if key != 'time'})}")
+
+
 def print_violations(ledger, found, examples):
     groups = collections.defaultdict(list)
     for rule, message, receivers in found:
-        faults = ledger.faults_between(0, message.end.get("time", message.began))
-        when = f"after {faults[-1].name} at {clock(faults[-1].began)}" if faults else "before the first fault"
+        when = after_fault(ledger, message.end.get("time", message.began))
         groups[f"{rule}: {message.kind}, {when}"].append((message, receivers))
     for title, members in groups.items():
         print(f"VIOLATION {title} ({len(members)} times)")
@@ -170,8 +191,13 @@ def untested_kinds(ledger, seal):
 def main(path, seal, examples=1):
     with open(path) as lines:
         ledger = Ledger(map(json.loads, lines))
-    found, untested = violations(ledger, seal), untested_kinds(ledger, seal)
+    found, untested = violations(ledger, seal), untested_kinds(ledger, seal) + untested_probes(ledger)
     print_violations(ledger, found, int(examples))
+    rows = [*bystander_violations(ledger), *diagnosis_violations(ledger)]
+    print_row_violations(ledger, rows, int(examples))
+    found += rows
+    if ledger.probes:
+        print(probe_summary(ledger))
     if untested:
         print("No message of these kinds has succeeded:", *untested)
     failed = sum(message.outcome == "failed" for message in ledger.messages.values())

@@ -9,6 +9,8 @@
     fault, repaired                         The scenario has begun or ended a fault or a planned operation. `users` are
                                             the agents at the routers of its `target`.
     overflow                                The queue of a link has dropped frames.
+    probed                                  An operation of ledger_probes.py has ended, perhaps with an `error`.
+    reported                                During a fault, `router` has reported a problem to ledger_operator.py.
 """
 import collections
 import dataclasses
@@ -108,6 +110,7 @@ class Ledger:
         self.processes, self.messages, self.faults = {}, {}, []
         self.flushes = []  # The records of each flush.
         self.overflows = []
+        self.probes, self.reports = [], []  # Their rows.
         self._queued = collections.defaultdict(list)
         for row in rows:
             self._add(row)
@@ -163,6 +166,10 @@ class Ledger:
                 self.faults[-1].users.update(row.get("users", ()))
             case "overflow":
                 self.overflows.append(time)
+            case "probed":
+                self.probes.append(row)
+            case "reported":
+                self.reports.append(row)
             case _:
                 raise ValueError(f"unknown event: {row}")
 

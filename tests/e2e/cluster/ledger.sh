@@ -5,6 +5,7 @@
 # is a slow subscriber. SEED chooses the traffic, and SEAL the tenant's encryption.
 #
 #   start_ledger_site 3                     # half of the calls have this timeout, in seconds
+#   start_probes                            # for the bystander rule
 #   surge                                   # builds up backlogs
 #   record_fault crash r1 false COMMAND...  # runs the command as a fault of ledger_faults.py that is not planned
 #   check_ledger
@@ -27,6 +28,7 @@ with_priority=()
 : "${SEED:=1}"
 ledger_tools=$source_root/tests/e2e/cluster
 replicas=(a b c python node)
+places=(r1 r2 r3 g1 g2) # of the probes
 site_seal=${SEAL:-offered}
 site_service=ledger # The members of a subscriber group must belong to one service.
 site_sleep_us=10000
@@ -67,6 +69,17 @@ capabilities:
   for name in sink "${replicas[@]}"; do launch_agent "$name"; done
   for name in sink "${replicas[@]}"; do wait_for logged "$name" serving; done
   touch go
+}
+
+# The probes have a host of their own, so that no fault of the other agents' connections hits them.
+start_probes() {
+  local place site_service=probe
+  host probes
+  connect_to_switch probes lan 9 && configure_link probes lan 10.77.0.101/24
+  connect_to_switch probes web 9 && configure_link probes web 10.88.0.101/24
+  for place in "${places[@]}"; do site_file "probe-$place" "${place#r}"; done
+  start_in probes probes /usr/bin/python3 "$ledger_tools/ledger_probes.py" "$site_seal"
+  wait_for logged probes probing
 }
 
 # record EVENT [JSON MEMBERS]
@@ -115,6 +128,7 @@ check_ledger() {
   local name status=0
   check "the routers agree again" wait_for site_agrees
   signal_replicas USR1
+  if alive probes; then check "all probes have ended" stop_cleanly probes; fi
   for name in "${replicas[@]}"; do
     check "all calls of $name have ended" wait_for logged "$name" finished
     check "$name reaches every other replica and subscriber" wait_for logged "$name" recovered

@@ -17,6 +17,18 @@ class Part(enum.Enum):
     CONNECTIONS = enum.auto()  # All clients.
     AGENT = enum.auto()  # The target.
     JOBS = enum.auto()  # The jobs daemon.
+    REPLICA = enum.auto()  # One handler of the probe in the target.
+
+
+class Layer(enum.Enum):
+    """What exactly a fault hits at the places in its target. The path of a probe is made of such layers."""
+    FORWARDING = enum.auto()  # A router's dataplane and links.
+    CONTROL_PLANE = enum.auto()
+    REPLICATION = enum.auto()  # A router's connections to the other control planes.
+    DISK = enum.auto()  # The disk of a router's store.
+    GATEWAY = enum.auto()
+    JOBS = enum.auto()
+    HANDLER = enum.auto()  # A probe's handler of the capability that has the fault's name.
 
 
 class Harm(enum.Flag):
@@ -27,31 +39,38 @@ class Harm(enum.Flag):
     SUSPENDS = enum.auto()  # The agents do not run, so even their timers are late.
 
 
-# `recovery_s` is the time after the repair in which the harm may continue.
-Kind = collections.namedtuple("Kind", "part harm recovery_s")
+# `recovery_s` is the time after the repair in which the harm may continue. A fault without a `layer` hits no probe.
+Kind = collections.namedtuple("Kind", "part harm recovery_s layer", defaults=[None])
 
 MOVE_S = 5  # Both routers serve a moving agent for up to 4 s.
 RETRY_S = 5  # An agent notices within 4 s that its router has changed.
 RECONNECT_S = 10  # The longest backoff of a client.
 REPLICATION_S = 10  # A connection between routers that has lost packets resumes or is replaced within this time.
+BACKLOG_S = 2  # The writes that have waited for a slow disk end within this time.
 
-ROUTER_OUTAGE = Kind(Part.ROUTER, Harm.MOVES | Harm.SILENCES | Harm.STALLS, REPLICATION_S)
-CONTROL_PLANE_OUTAGE = Kind(Part.ROUTER, Harm.MOVES | Harm.SILENCES, RETRY_S)
+ROUTER_OUTAGE = Kind(Part.ROUTER, Harm.MOVES | Harm.SILENCES | Harm.STALLS, REPLICATION_S, Layer.FORWARDING)
+CONTROL_PLANE_OUTAGE = Kind(Part.ROUTER, Harm.MOVES | Harm.SILENCES, RETRY_S, Layer.CONTROL_PLANE)
 AGENT_PAUSE = Kind(Part.AGENT, Harm.STALLS | Harm.SUSPENDS, RETRY_S)
 KINDS = {
     **dict.fromkeys(["crash", "kill_dataplane", "pause_router", "isolate", "one_way", "cut_lan"], ROUTER_OUTAGE),
     **dict.fromkeys(["kill_controlplane", "pause_controlplane"], CONTROL_PLANE_OUTAGE),
     **dict.fromkeys(["pause_agent", "expire_agent"], AGENT_PAUSE),
-    "reboot": Kind(Part.ROUTER, Harm.MOVES, MOVE_S),
+    "reboot": Kind(Part.ROUTER, Harm.MOVES, MOVE_S, Layer.FORWARDING),
     "await_failback": Kind(Part.AGENT, Harm.MOVES, MOVE_S),
-    "loss": Kind(Part.NETWORK, ROUTER_OUTAGE.harm, REPLICATION_S),
-    "kill_gateway": Kind(Part.GATEWAY, Harm.STALLS | Harm.DISCONNECTS, RECONNECT_S),
-    "pause_gateway": Kind(Part.GATEWAY, Harm.STALLS, RETRY_S),
-    "restart_gateway": Kind(Part.GATEWAY, Harm.MOVES, MOVE_S),
+    "loss": Kind(Part.NETWORK, ROUTER_OUTAGE.harm, REPLICATION_S, Layer.FORWARDING),
+    "kill_gateway": Kind(Part.GATEWAY, Harm.STALLS | Harm.DISCONNECTS, RECONNECT_S, Layer.GATEWAY),
+    "pause_gateway": Kind(Part.GATEWAY, Harm.STALLS, RETRY_S, Layer.GATEWAY),
+    "restart_gateway": Kind(Part.GATEWAY, Harm.MOVES, MOVE_S, Layer.GATEWAY),
     "reset_clients": Kind(Part.CONNECTIONS, Harm.STALLS | Harm.DISCONNECTS, RETRY_S),
     "kill_agent": Kind(Part.AGENT, Harm.STALLS, RETRY_S),
     "restart_agent": Kind(Part.AGENT, Harm.MOVES, MOVE_S),
-    "kill_jobs": Kind(Part.JOBS, Harm.STALLS, RETRY_S),
+    "kill_jobs": Kind(Part.JOBS, Harm.STALLS, RETRY_S, Layer.JOBS),
+    "narrow_trunk": Kind(Part.ROUTER, Harm.SILENCES, REPLICATION_S, Layer.REPLICATION),
+    "slow_disk": Kind(Part.ROUTER, Harm(0), BACKLOG_S, Layer.DISK),
+    "slow_controlplane": CONTROL_PLANE_OUTAGE,
+    "slow_gateway": Kind(Part.GATEWAY, Harm.STALLS, RETRY_S, Layer.GATEWAY),
+    "slow_database": Kind(Part.JOBS, Harm(0), BACKLOG_S, Layer.JOBS),
+    **dict.fromkeys(["slow_replica", "failing_replica"], Kind(Part.REPLICA, Harm(0), 0, Layer.HANDLER)),
 }
 
 
@@ -74,6 +93,8 @@ class Fault:
 
     @property
     def touches_jobs(self):
+        if not self.kind.harm:
+            return False
         return self.kind.part in (Part.JOBS, Part.NETWORK) or self.kind.part == Part.ROUTER and JOBS_AGENT in self.users
 
     def is_felt_between(self, first, last):

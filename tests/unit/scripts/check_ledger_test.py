@@ -318,6 +318,12 @@ class Report(LedgerTest):
         for text in UNHANDLED, call, SENDER, DIRECT, "reboot r3", "00:00:00.0":
             self.assertIn(text, self.failing_report())
 
+    def test_bystanders_and_diagnoses_are_judged(self):
+        self.add("probed", kind="call", place="r1", to="r2", seconds=0, error="timeout")
+        self.fault("slow_disk", "r1")
+        for text in "a bystander failed: call", "was not named, after slow_disk r1", "2 violations":
+            self.assertIn(text, self.failing_report())
+
     def test_a_run_without_traffic_fails(self):
         self.assertIn("No message of these kinds has succeeded: request", self.failing_report())
 
