@@ -47,7 +47,7 @@ def runs_too_often(ledger, message):
     allowed = 1
     if message.kind == "repeatable" and ledger.faults_during(message, ledger.handlers(message), Harm.STALLS):
         allowed += 1
-    if message.kind in ("post", "repeatable") and not any(run["encrypted"] for run in message.runs):
+    if message.kind == "repeatable" and not any(run["encrypted"] for run in message.runs):
         allowed += 1  # One link duplicates datagrams.
     return len(message.runs) > allowed
 

@@ -257,11 +257,11 @@ class Receivers(LedgerTest):
             self.fault("pause_agent", "node")
         self.expect("out of order")
 
-    def test_the_network_duplicates_only_plaintext_datagrams_and_only_once(self):
+    def test_the_network_repeats_only_plaintext_repeatable_requests_and_only_once(self):
         for kind, runs in ("post", 2), ("repeatable", 2), ("post", 3), ("send", 2):
             self.handle(self.call(kind, TO_DIRECT), [DIRECT] * runs, encrypted=False)
         self.call("repeatable", "@turn", BOTH)
-        self.expect(REPEATED, REPEATED, REPEATED, seal="off")
+        self.expect(REPEATED, REPEATED, REPEATED, REPEATED, seal="off")
 
 
 class PlannedOperations(LedgerTest):

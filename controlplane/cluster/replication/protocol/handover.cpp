@@ -21,7 +21,7 @@ constexpr std::uint64_t kGivenNs = 10 * kNsPerSecond;
 // An agent that moves keeps sending through its old router until the new one has answered it.
 constexpr std::uint64_t kOverlapNs = 125 * kNsPerMs;
 // The overlap waits this long in total for busy routers. It must end within the five seconds in
-// which the SDK's MoveFilter drops the second copy of a post.
+// which the SDK's PostFilter drops the second copy of a post.
 constexpr std::uint64_t kBarrierNs = 4 * kNsPerSecond;
 
 Frame take_frame(const Id& id, std::uint16_t tenant, const Endpoint& endpoint,

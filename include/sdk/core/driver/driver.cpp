@@ -309,7 +309,7 @@ void Driver::handle_data(std::size_t router, Bytes datagram, std::uint64_t now_n
   // A standby router delivers messages only if it considers the first router to be down.
   if (router != router_) routers_[router_].watch.suspect(now_ns);
   session_.heard(router, now_ns);
-  if (move_filter_.is_copy(router, datagram, now_ns) || channels_.take(datagram, now_ns)) return;
+  if (channels_.take(datagram, now_ns)) return;
   const auto clear = decrypt(datagram, now_ns);
   if (!clear) return engine_.tally().lose(Counter::kDroppedUnreadable);
   if (clear->data() != datagram.data() && sealer_ && sealer_->takes_refusal(*clear, now_ns)) {
@@ -317,7 +317,7 @@ void Driver::handle_data(std::size_t router, Bytes datagram, std::uint64_t now_n
     key_refused_ns_ = now_ns;
     return engine_.repeat_all(now_ns);
   }
-  (void)engine_.input(*clear, now_ns);
+  if (!post_filter_.is_copy(router, *clear, now_ns)) (void)engine_.input(*clear, now_ns);
 }
 
 void Driver::take(std::size_t router, Bytes datagram, std::uint64_t now_ns) {
@@ -503,7 +503,6 @@ void Driver::follow_registration(std::uint64_t now_ns) {
     router_event_ = Event{.kind = SLUICE_EVENT_ROUTER};
     if (session_.error()) router_event_->failure = registration_failure(*session_.error());
   }
-  if (session_.target() != router_) move_filter_.note_move(now_ns);
   if (std::exchange(router_, session_.router()) == session_.router()) return;
   routers_[router_].watch.heard(now_ns);
   engine_.router().is_silent = false;

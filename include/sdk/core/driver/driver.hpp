@@ -17,8 +17,8 @@
 
 #include "sdk/core/driver/call_reporter.hpp"
 #include "sdk/core/driver/held_posts.hpp"
-#include "sdk/core/driver/move_filter.hpp"
 #include "sdk/core/driver/network.hpp"
+#include "sdk/core/driver/post_filter.hpp"
 #include "sdk/core/driver/router_watch.hpp"
 #include "sdk/core/driver/sealer.hpp"
 #include "sdk/core/engine/engine.hpp"
@@ -221,9 +221,8 @@ class Driver {
   void measure_round_trip(std::size_t index, const Envelope& answer, std::uint64_t now_ns);
   // Chooses the engine's incarnation and calls forget_terms(), once, after the first registration.
   void note_first_registration(std::uint64_t now_ns);
-  // Reports changes of the registration as router_event(), and enables `move_filter_` during a
-  // move. After a move, updates `router_`, resends unacknowledged messages and resolves expressions
-  // again.
+  // Reports changes of the registration as router_event(). After a move, updates `router_`, resends
+  // unacknowledged messages and resolves expressions again.
   void follow_registration(std::uint64_t now_ns);
   // Makes calls fail while the routers refuse the agent, and reports when that becomes permanent.
   void follow_denial(std::uint64_t now_ns);
@@ -275,7 +274,7 @@ class Driver {
   // The program has been warned of an outage, but not yet told of its end.
   bool has_reported_silence_ = false;
   Silence silence_;
-  MoveFilter move_filter_;
+  PostFilter post_filter_;
   HeldPosts held_posts_;
   // The failure that was last given to Engine::set_denial().
   std::optional<Failure> denial_;

@@ -7,7 +7,7 @@ test('agent_engine', executable('agent_engine_test', 'blocks_test.cpp', 'compres
   dependencies: [agent_engine_dep, crypto_dep, gtest_dep, gmock_dep], override_options: grouped + long_tested),
   protocol: 'gtest', suite: 'unit', timeout: 120)
 test('agent_session', executable('agent_session_test', 'session_changes_test.cpp', 'session_test.cpp',
-  'registration_state_test.cpp', 'router_selection_test.cpp', 'move_filter_test.cpp',
+  'registration_state_test.cpp', 'router_selection_test.cpp', 'post_filter_test.cpp',
   'bulk_test.cpp', 'credential_test.cpp', 'local_test.cpp', 'sealer_test.cpp', 'tickets_test.cpp',
   'standing_test.cpp', 'noise_test.cpp', 'sealing_test.cpp', 'sealing_input_test.cpp', 'cipher_test.cpp',
   'call_counts_test.cpp', 'call_reporter_test.cpp', 'traces_test.cpp', 'records_test.cpp', 'jobs_test.cpp',
