@@ -80,6 +80,13 @@ check "and says how long the router forwarded nothing" grep -q 'forwarded no mes
 is "then the new value is in effect" "$(get .dataplane.burst config show)" 16
 ask config reload >"$work/out"
 is "after a reload, the router knows the file" "$(get '.running.file_changed // false' config diff)" false
+sysctl -qw net.ipv6.conf.default.disable_ipv6=1
+configure set dataplane.burst 32
+configure add ports.p1.addresses fd88::1/64
+check "a restart fails if the kernel refuses a new address" refused 'kernel refused address fd88::1/64' \
+  ask config commit --restart
+check "and so does a retry" refused 'kernel refused address fd88::1/64' ask config commit --idempotent
+configure delete ports.p1.addresses fd88::1/64
 configure set store.workers 1
 configure set api.socket /run/r/other.sock
 check "a commit restarts only the control plane, which has another socket then" configure commit --restart

@@ -181,6 +181,7 @@ struct Configuration final : Front<api::Configuration> {
   SLUICE_CALL(Commit, kChanges, "restart reply.revision")
   SLUICE_CALL(RollBack, kChanges, "revision restart keys")
   SLUICE_CALL(Confirm, kChanges, "reply.revision")
+  SLUICE_CALL(CheckKernel, kChanges, "")
   SLUICE_CALL(AddAgents, kChanges, "agents reply.added")
 };
 struct DeadLetters final : Front<api::DeadLetters> {

@@ -118,12 +118,12 @@ sluice::Status check_candidate_name(const std::string& name) {
 }  // namespace
 
 grpc::Status ConfigurationService::answer(const Result<Committer::Done>& done,
-                                          const KernelChange& kernel,
+                                          const KernelChanges::Names& accepted,
                                           api::CommitConfigReply& reply) {
   if (!done) return to_grpc(done.error());
   const auto trial = config::History(subsystems_.runtime.config_file()).trial();
   if (!done->restarting) {
-    KernelOutcome outcome = kernel.wait();
+    KernelOutcome outcome = kernel_.wait(accepted);
     wait_applied(control_, subsystems_);
     if (!outcome.failure.empty()) {
       if (trial) outcome.failure += "\nthe revision is rolled back unless you confirm it in time";
@@ -145,8 +145,8 @@ grpc::Status ConfigurationService::Commit(grpc::ServerContext* context,
                                           api::CommitConfigReply* reply) {
   if (auto ok = check_candidate_name(request->candidate()); !ok) return to_grpc(ok.error());
   const auto wish = wish_of(*request, caller_of(*context), false, control_, subsystems_.runtime);
-  const KernelChange kernel(control_, subsystems_.host);
-  return answer(subsystems_.committer->commit(request->candidate(), wish), kernel, *reply);
+  const auto accepted = kernel_.accepted();
+  return answer(subsystems_.committer->commit(request->candidate(), wish), accepted, *reply);
 }
 
 grpc::Status ConfigurationService::RollBack(grpc::ServerContext* context,
@@ -154,8 +154,8 @@ grpc::Status ConfigurationService::RollBack(grpc::ServerContext* context,
                                             api::CommitConfigReply* reply) {
   const auto wish =
       wish_of(*request, caller_of(*context), !request->keys(), control_, subsystems_.runtime);
-  const KernelChange kernel(control_, subsystems_.host);
-  return answer(subsystems_.committer->roll_back(request->revision(), wish), kernel, *reply);
+  const auto accepted = kernel_.accepted();
+  return answer(subsystems_.committer->roll_back(request->revision(), wish), accepted, *reply);
 }
 
 grpc::Status ConfigurationService::Confirm(grpc::ServerContext*, const api::ConfirmConfigRequest*,
@@ -163,6 +163,18 @@ grpc::Status ConfigurationService::Confirm(grpc::ServerContext*, const api::Conf
   const auto confirmed = subsystems_.committer->confirm();
   if (!confirmed) return to_grpc(confirmed.error());
   reply->set_revision(confirmed->revision);
+  return grpc::Status::OK;
+}
+
+grpc::Status ConfigurationService::CheckKernel(grpc::ServerContext*,
+                                               const api::CheckKernelRequest* request,
+                                               api::CheckKernelReply* reply) {
+  const auto& before = request->before_restart().names();
+  const auto accepted = request->has_before_restart()
+                            ? KernelChanges::Names(before.begin(), before.end())
+                            : kernel_.accepted();
+  reply->set_failure(kernel_.wait(accepted).failure);
+  reply->mutable_accepted()->mutable_names()->Add(accepted.begin(), accepted.end());
   return grpc::Status::OK;
 }
 

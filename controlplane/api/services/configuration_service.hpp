@@ -12,8 +12,8 @@ namespace sluice::controlplane {
 
 class ConfigurationService final : public api::Configuration::Service {
  public:
-  ConfigurationService(ControlThread& control, Subsystems subsystems)
-      : control_(control), subsystems_(subsystems) {}
+  ConfigurationService(ControlThread& control, Subsystems subsystems, KernelChanges& kernel)
+      : control_(control), subsystems_(subsystems), kernel_(kernel) {}
 
   grpc::Status Commit(grpc::ServerContext*, const api::CommitConfigRequest*,
                       api::CommitConfigReply*) override;
@@ -21,6 +21,8 @@ class ConfigurationService final : public api::Configuration::Service {
                         api::CommitConfigReply*) override;
   grpc::Status Confirm(grpc::ServerContext*, const api::ConfirmConfigRequest*,
                        api::ConfirmConfigReply*) override;
+  grpc::Status CheckKernel(grpc::ServerContext*, const api::CheckKernelRequest*,
+                           api::CheckKernelReply*) override;
   grpc::Status State(grpc::ServerContext*, const api::ConfigStateRequest*,
                      api::ConfigStateReply*) override;
   grpc::Status History(grpc::ServerContext*, const api::ConfigHistoryRequest*,
@@ -29,11 +31,12 @@ class ConfigurationService final : public api::Configuration::Service {
                          api::AddAgentsReply*) override;
 
  private:
-  grpc::Status answer(const Result<Committer::Done>& done, const KernelChange& kernel,
+  grpc::Status answer(const Result<Committer::Done>& done, const KernelChanges::Names& accepted,
                       api::CommitConfigReply& reply);
 
   ControlThread& control_;
   Subsystems subsystems_;
+  KernelChanges& kernel_;
 };
 
 }  // namespace sluice::controlplane

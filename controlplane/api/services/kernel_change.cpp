@@ -17,7 +17,7 @@ namespace {
 
 constexpr std::chrono::seconds kLongestWait{5};
 constexpr std::chrono::milliseconds kPause{10};
-constexpr std::size_t kMostNamed = 10;  // gRPC limits the size of an error message
+constexpr std::size_t kMaxNamed = 10;  // gRPC limits the size of an error message
 
 std::string problem_of(const KernelEntry& entry) {
   if (entry.state == KernelEntry::State::kRefused)
@@ -28,9 +28,9 @@ std::string problem_of(const KernelEntry& entry) {
 }
 
 std::vector<std::string> shortened(std::vector<std::string> problems) {
-  if (problems.size() <= kMostNamed) return problems;
-  const std::size_t more = problems.size() - kMostNamed;
-  problems.resize(kMostNamed);
+  if (problems.size() <= kMaxNamed) return problems;
+  const std::size_t more = problems.size() - kMaxNamed;
+  problems.resize(kMaxNamed);
   problems.push_back(fmt::format("further addresses or routes that are not in effect: {}", more));
   return problems;
 }
@@ -38,15 +38,37 @@ std::vector<std::string> shortened(std::vector<std::string> problems) {
 }  // namespace
 }  // namespace kernel_change
 
-KernelOutcome outcome_of(const std::vector<KernelEntry>& entries,
-                         const std::set<std::string>& known) {
+KernelChanges::Names KernelChanges::accepted() const {
+  return control_.run([this] {
+    Names names;
+    for (KernelEntry& entry : host_.kernel_entries())
+      if (!failed_.contains(entry.name)) names.insert(std::move(entry.name));
+    return names;
+  });
+}
+
+KernelOutcome KernelChanges::wait(const Names& accepted) {
+  const auto deadline = std::chrono::steady_clock::now() + kernel_change::kLongestWait;
+  for (;;) {
+    auto outcome = control_.run([&]() -> std::optional<KernelOutcome> {
+      if (host_.is_changing() && std::chrono::steady_clock::now() < deadline) return std::nullopt;
+      return judge(accepted);
+    });
+    if (outcome) return *std::move(outcome);
+    std::this_thread::sleep_for(kernel_change::kPause);
+  }
+}
+
+KernelOutcome KernelChanges::judge(const Names& accepted) {
   std::vector<std::string> failures;
   std::vector<std::string> notes;
-  for (const KernelEntry& entry : entries) {
+  failed_.clear();
+  for (const KernelEntry& entry : host_.kernel_entries()) {
     if (entry.state == KernelEntry::State::kSet) continue;
     const bool fails =
-        entry.state != KernelEntry::State::kWaitsForPort && !known.contains(entry.name);
+        entry.state != KernelEntry::State::kWaitsForPort && !accepted.contains(entry.name);
     (fails ? failures : notes).push_back(kernel_change::problem_of(entry));
+    if (fails) failed_.insert(entry.name);
   }
   KernelOutcome outcome{.failure = {}, .notes = kernel_change::shortened(std::move(notes))};
   if (!failures.empty()) {
@@ -56,24 +78,6 @@ KernelOutcome outcome_of(const std::vector<KernelEntry>& entries,
         fmt::join(kernel_change::shortened(std::move(failures)), "\n"));
   }
   return outcome;
-}
-
-KernelChange::KernelChange(ControlThread& control, const Host& host)
-    : control_(control), host_(host) {
-  for (KernelEntry& entry : control_.run([this] { return host_.kernel_entries(); }))
-    known_.insert(std::move(entry.name));
-}
-
-KernelOutcome KernelChange::wait() const {
-  const auto deadline = std::chrono::steady_clock::now() + kernel_change::kLongestWait;
-  for (;;) {
-    const auto entries = control_.run([&]() -> std::optional<std::vector<KernelEntry>> {
-      if (host_.is_changing() && std::chrono::steady_clock::now() < deadline) return std::nullopt;
-      return host_.kernel_entries();
-    });
-    if (entries) return outcome_of(*entries, known_);
-    std::this_thread::sleep_for(kernel_change::kPause);
-  }
 }
 
 }  // namespace sluice::controlplane

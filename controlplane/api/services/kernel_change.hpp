@@ -6,33 +6,35 @@
 #include <string>
 #include <vector>
 
-#include "controlplane/routing/host/kernel_entry.hpp"
-
 namespace sluice::controlplane {
 
 class ControlThread;
 class Host;
 
 struct KernelOutcome {
-  std::string failure;             // empty unless a new entry is refused or unconfirmed
+  std::string failure;  // empty unless an entry that is not accepted is refused or unconfirmed
   std::vector<std::string> notes;  // about the other entries that are not in effect
 };
 
-// `known` has the names of the entries that were configured before the change.
-KernelOutcome outcome_of(const std::vector<KernelEntry>& entries,
-                         const std::set<std::string>& known);
-
-class KernelChange {
+// An address or route fails the change that adds it, and every later one until it is in effect or
+// removed, so that a retry cannot pass without it. Other entries only cause notes.
+class KernelChanges {
  public:
-  // Create this before the configuration changes.
-  KernelChange(ControlThread& control, const Host& host);
+  using Names = std::set<std::string>;
+
+  KernelChanges(ControlThread& control, const Host& host) : control_(control), host_(host) {}
+
+  // Returns the configured entries that have not failed a change. Call this before a change.
+  Names accepted() const;
   // Waits for the kernel's answers, but only for a few seconds, because a driver can block it.
-  KernelOutcome wait() const;
+  KernelOutcome wait(const Names& accepted);
 
  private:
+  KernelOutcome judge(const Names& accepted);  // on the control thread
+
   ControlThread& control_;
   const Host& host_;
-  std::set<std::string> known_;
+  Names failed_;  // used only on the control thread
 };
 
 }  // namespace sluice::controlplane

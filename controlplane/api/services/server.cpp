@@ -95,7 +95,8 @@ class Entrance {
 struct ApiServer::Impl {
   Impl(asio::io_context& io, const Subsystems& subsystems)
       : control(io),
-        router(control, subsystems, streams, stopping),
+        kernel(control, subsystems.host),
+        router(control, subsystems, streams, stopping, kernel),
         agents(control, subsystems, streams),
         forwarding(control, subsystems, streams),
         cluster(control, subsystems, streams, stopping),
@@ -106,7 +107,7 @@ struct ApiServer::Impl {
         rules(control, subsystems),
         passes(control, subsystems),
         load_test(control, subsystems),
-        configuration(control, subsystems),
+        configuration(control, subsystems, kernel),
         selectors(control, subsystems, streams),
         dead_letters(control, subsystems, streams, stopping),
         revocations(control, subsystems, streams, stopping),
@@ -116,6 +117,7 @@ struct ApiServer::Impl {
   std::atomic<bool> stopping{false};
   ControlThread control;
   StreamWatch streams{kClientTakes};
+  KernelChanges kernel;
   RouterService router;
   AgentsService agents;
   ForwardingService forwarding;

@@ -10,6 +10,7 @@
 
 #include "config/change/added.hpp"
 #include "controlplane/api/services/control_thread.hpp"
+#include "controlplane/api/services/kernel_change.hpp"
 #include "controlplane/api/services/stream_watch.hpp"
 #include "controlplane/api/services/subsystems.hpp"
 #include "controlplane/registry/selector_finder.hpp"
@@ -31,8 +32,12 @@ class TraceLog;
 class RouterService final : public api::Router::Service {
  public:
   RouterService(ControlThread& control, Subsystems subsystems, StreamWatch& streams,
-                const std::atomic<bool>& stopping)
-      : control_(control), subsystems_(subsystems), streams_(streams), stopping_(stopping) {}
+                const std::atomic<bool>& stopping, KernelChanges& kernel)
+      : control_(control),
+        subsystems_(subsystems),
+        streams_(streams),
+        stopping_(stopping),
+        kernel_(kernel) {}
 
   grpc::Status Status(grpc::ServerContext*, const api::StatusRequest*, api::StatusReply*) override;
   grpc::Status Stats(grpc::ServerContext*, const api::StatsRequest*, api::StatsReply*) override;
@@ -67,6 +72,7 @@ class RouterService final : public api::Router::Service {
   Subsystems subsystems_;
   StreamWatch& streams_;
   const std::atomic<bool>& stopping_;
+  KernelChanges& kernel_;
 };
 
 class AgentsService final : public api::Agents::Service {

@@ -40,6 +40,20 @@ std::uint64_t confirm_within(const Context& c) {
   return c.args.has("confirm") ? static_cast<std::uint64_t>(c.args.duration("confirm").count()) : 0;
 }
 
+void allow_slow_answers(Context& c) {
+  c.client.set_timeout(
+      std::max<std::chrono::nanoseconds>(c.args.duration("timeout"), kCommitTakes));
+}
+
+// For the commands whose outcome is not in the reply to a commit. Earlier releases cannot check.
+Outcome check_kernel(Client& client, const api::CheckKernelRequest& request = {}) {
+  const auto reply = client.call(request);
+  if (!reply && reply.error().code() != ErrorCode::kUnsupported)
+    return std::unexpected(reply.error());
+  if (!reply || reply->failure().empty()) return kDone;
+  return fail(ErrorCode::kUnavailable, reply->failure(), ErrorSource::kConfig);
+}
+
 // Used if no control plane is running: checks the text and writes the file.
 Outcome write_file(Context& c, History& history, std::string text, std::string how,
                    CommitReport report) {
@@ -70,7 +84,8 @@ Outcome write_file(Context& c, History& history, std::string text, std::string h
 }
 
 // Waits until the restarted processes work again, and prints how long this took.
-Outcome wait_for_restart(Context& c, const api::CommitConfigReply& committed) {
+Outcome wait_for_restart(Context& c, const api::CommitConfigReply& committed,
+                         const api::CheckKernelRequest& kernel) {
   constexpr auto kPause = std::chrono::milliseconds(20);
   constexpr std::uint64_t kLongest = 120 * kNsPerSecond;
   const std::uint64_t began = monotonic_ns();
@@ -94,7 +109,8 @@ Outcome wait_for_restart(Context& c, const api::CommitConfigReply& committed) {
                             : fmt::format("the control plane restarted in {}; the router forwarded "
                                           "messages meanwhile\n",
                                           took));
-      return kDone;
+      again.set_timeout(kCommitTakes);
+      return check_kernel(again, kernel);
     }
     c.environment.sleep(kPause);
   }
@@ -108,8 +124,11 @@ Outcome let_commit(Context& c, Request request, CommitReport report) {
   request.set_confirm_within_ns(confirm_within(c));
   request.set_restart(c.args.has("restart"));
   fill_author(c, *request.mutable_author());
-  c.client.set_timeout(
-      std::max<std::chrono::nanoseconds>(c.args.duration("timeout"), kCommitTakes));
+  allow_slow_answers(c);
+  api::CheckKernelRequest kernel;
+  if (request.restart()) {
+    if (const auto now = c.client.call(kernel)) *kernel.mutable_before_restart() = now->accepted();
+  }
   Result<api::CommitConfigReply> reply = c.client.call(request);
   if (!reply) return std::unexpected(reply.error());
   report.reply = std::move(*reply);
@@ -117,7 +136,7 @@ Outcome let_commit(Context& c, Request request, CommitReport report) {
   report.changed = report.changed || report.reply.revision() != 0 || report.reply.restarting() ||
                    std::ranges::any_of(report.reply.differences(), &api::ConfigDifference::live);
   print_report(c, report);
-  return report.reply.restarting() ? wait_for_restart(c, report.reply) : kDone;
+  return report.reply.restarting() ? wait_for_restart(c, report.reply, kernel) : kDone;
 }
 
 // Refuses to commit changes of other users, who may not have finished.
@@ -185,6 +204,8 @@ Outcome report_no_change(Context& c, const ThisRouter& router) {
   CommitReport report{.reply = {}, .effects = config::Effects(), .is_running = router.is_running};
   report.reply.set_file(router.is_running ? router.file : History(router.file).target());
   if (router.is_running) {
+    allow_slow_answers(c);
+    if (auto checked = check_kernel(c.client); !checked) return checked;
     auto state = c.client.call(api::ConfigStateRequest{});
     if (!state) return std::unexpected(state.error());
     report.reply.mutable_differences()->Swap(state->mutable_waiting());

@@ -56,6 +56,7 @@
   X(Cluster, Check, CheckClusterRequest, CheckClusterReply)                               \
   X(Configuration, Commit, CommitConfigRequest, CommitConfigReply)                        \
   X(Configuration, RollBack, RollBackConfigRequest, CommitConfigReply)                    \
+  X(Configuration, CheckKernel, CheckKernelRequest, CheckKernelReply)                     \
   X(Configuration, Confirm, ConfirmConfigRequest, ConfirmConfigReply)                     \
   X(Configuration, State, ConfigStateRequest, ConfigStateReply)                           \
   X(Configuration, History, ConfigHistoryRequest, ConfigHistoryReply)                     \

@@ -95,21 +95,24 @@ done
 is "the kernel has followed each commit when it returns" $missing 0
 
 sysctl -qw net.ipv6.conf.sl-p1.disable_ipv6=1
-ask config apply "$new" >/dev/null
+check "an address that was in effect before only causes a warning" ask config apply "$new"
 refusal='kernel refused address fd88::1/64 on sl-p1: Permission denied.*disable_ipv6=0'
 ask config add ports.p1.addresses fd88::1/64 >/dev/null
 check "a commit fails if the kernel refuses its address" refused "$refusal" ask config commit
+check "its repetition fails too" refused "$refusal" ask config commit --idempotent
 cp "$work/r.yaml" "$work/refused.yaml"
 ask config set hold.time-ms 650 >/dev/null
-check "a later change only warns of it" mentions "^warning: the $refusal" ask config commit
+check "and so does a later change" refused "$refusal" ask config commit
 ask config apply "$new" >/dev/null
 check "a rollback to it fails" refused "$refusal" ask config rollback
 ask config apply "$new" >/dev/null
 check "an apply fails but is stored" refused 'configuration was stored' ask config apply "$work/refused.yaml"
 check "the file has its text" cmp "$work/refused.yaml" "$work/r.yaml"
+check "a second apply fails too" refused "$refusal" ask config apply "$work/refused.yaml"
 ask config apply "$new" >/dev/null
 cp "$work/refused.yaml" "$work/r.yaml"
 check "a reload fails" refused "$refusal" ask config reload
+check "a second reload fails too" refused "$refusal" ask config reload
 ask config apply "$new" >/dev/null
 ask config add routes.fd99::/48 via=fe80::2 port=p1 >/dev/null
 check "a refused route fails" refused 'kernel refused route fd99::/48 via fe80::2 on sl-p1: .' ask config commit
