@@ -58,6 +58,8 @@ TRANSFERS: list[tuple[str, Query, str, list[str]]] = [
     ("One-way messages per second", MESSAGES, "NATS", list(LINKS)),
     ("Published records per second", ("agent_records", {"subscribers": 1}), "NATS", list(LINKS)),
 ]
+TOKEN_LINKS = [f"{delay}{loss}" for delay in (2, 20, 100) for loss in ("", ":0.1", ":1")]
+TOKEN_COLUMNS = [(streams, system) for streams in (40, 400) for system in ("Sluice", "gRPC")]
 
 
 def forwarders(data: Recorded, flows: int, huge_pages: bool = True) -> dict[str, Result]:
@@ -77,8 +79,18 @@ def transfers(data: Recorded, query: Query, system: str, links: list[str]) -> Ro
     return [transfer(data, query, system, link) if link in links else "" for link in LINKS]
 
 
+def token_ages(data: Recorded, link: str) -> Row:
+    def ages(streams: int, system: str) -> str:
+        params = {"system": SYSTEMS[system], "streams": streams, "link": link}
+        return " / ".join(number(data.find(f"agent_tokens_{rank}", params).median) for rank in ("p50", "p99"))
+
+    delay, _, loss = link.partition(":")
+    return [f"{delay} ms, {loss} %" if loss else f"{delay} ms", *(ages(*column) for column in TOKEN_COLUMNS)]
+
+
 def table(headings: list[str], rows: list[Row]) -> str:
-    require_one_source([cell for row in rows for cell in row if isinstance(cell, Result)])
+    if results := [cell for row in rows for cell in row if isinstance(cell, Result)]:
+        require_one_source(results)
     cells = [[cell if isinstance(cell, str) else cell.with_range() for cell in row] for row in rows]
     lines = [f"| {' | '.join(row)} |".replace("  ", " ") for row in [headings, *cells]]
     return "\n".join([lines[0], "|---" * len(headings) + "|", *lines[1:], ""])
@@ -95,6 +107,8 @@ def tables(data: Recorded) -> dict[str, str]:
         "transfers": table(["Workload", "System", "No delay", *list(LINKS.values())[1:]], [
             [label if system == "Sluice" else "", system, *transfers(data, query, system, links)]
             for label, query, other, links in TRANSFERS for system in ("Sluice", other)]),
+        "tokens": table(["Round trip, loss", *(f"{system}, {streams} streams" for streams, system in TOKEN_COLUMNS)],
+                        [token_ages(data, link) for link in TOKEN_LINKS]),
     }
 
 
