@@ -144,7 +144,10 @@ struct ControlPlane::Impl final : public Runtime {
   Status wire();
   Result<Kernel*> make_kernel();
   void listen_to_kernel();
+  void make_forwarding();
+  void make_groups();
   Status make_link_observers();
+  CredentialCheck::Hooks credential_hooks();
   void make_inband();
   void connect_parts();
   void enforce_revocations();

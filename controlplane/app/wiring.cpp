@@ -25,12 +25,8 @@ Status ControlPlane::Impl::wire() {
   next_hops = std::make_unique<NextHopTable>(programmer, *host, registry.contacts,
                                              places.vlans(config_now.ports));
   peers = std::make_unique<Peers>(*next_hops, programmer.router());
-  forwarding = std::make_unique<Forwarding>(registry.agents(), *next_hops, *peers, programmer);
-  groups = std::make_unique<CapabilityGroups>(
-      registry.directory, *forwarding, *peers, programmer, tenants, [this](std::uint32_t slot) {
-        const Lease* lease = registry.leases.find(registry.agents().at(slot));
-        return lease == nullptr ? std::uint16_t{0} : lease->program;
-      });
+  make_forwarding();
+  make_groups();
   refusals = std::make_unique<Refusals>(
       io, config_now.router.message_port,
       [this](const Refusal& refusal) {
@@ -120,10 +116,51 @@ Result<Kernel*> ControlPlane::Impl::make_kernel() {
   return netlink.get();
 }
 
+void ControlPlane::Impl::make_forwarding() {
+  const auto changed = [this](std::uint32_t slot) {
+    groups->agent_changed(slot);
+    auto* replication = exchange.replication();
+    if (replication == nullptr) return;
+    replication->members().agent_changed(slot);
+    if (forwarding->is_cut_off(slot)) replication->agent_unreachable(slot);
+  };
+  const auto request_step = [this] { asio::post(io, [this] { forwarding->catch_up(); }); };
+  forwarding = std::make_unique<Forwarding>(
+      registry.agents(), registry.directory.admission().shares().hosts, *next_hops, *peers,
+      programmer, Forwarding::Callbacks{.changed = changed, .request_step = request_step});
+}
+
+void ControlPlane::Impl::make_groups() {
+  const auto renewed_ns = [this](std::uint32_t slot) -> std::uint64_t {
+    const Lease* lease = registry.leases.find(registry.agents().at(slot));
+    if (lease == nullptr || lease->renewed_ns < 0) return 0;
+    return static_cast<std::uint64_t>(lease->renewed_ns);
+  };
+  const auto is_overdue = [this](std::uint32_t slot, std::uint64_t now_ns) {
+    return now_ns >= leases_kept_until_ns &&
+           renewals->renewals().is_overdue(registry.agents().at(slot), now_ns);
+  };
+  const auto program_of = [this](std::uint32_t slot) {
+    const Lease* lease = registry.leases.find(registry.agents().at(slot));
+    return lease == nullptr ? std::uint16_t{0} : lease->program;
+  };
+  groups = std::make_unique<CapabilityGroups>(
+      registry.directory, *forwarding, *peers, programmer, tenants,
+      CapabilityGroups::Callbacks{
+          .request_flush = [this] { asio::post(io, [this] { groups->flush(); }); },
+          .renewals = {.renewed_ns = renewed_ns, .is_overdue = is_overdue},
+          .program_of = program_of});
+}
+
 // These parts subscribe to the link, which tells them its state and events in this order.
 Status ControlPlane::Impl::make_link_observers() {
   linked_groups = std::make_unique<LinkedGroups>(*groups, *link);
-  events = std::make_unique<Events>(*link, *next_hops, places.names());
+  const auto router_at = [this](const IpAddress& address) {
+    if (const PeerInfo* peer = peers->find_at(address)) return peer->name;
+    auto* replication = exchange.replication();
+    return replication != nullptr ? replication->router_at(address) : std::string();
+  };
+  events = std::make_unique<Events>(*link, *next_hops, places.names(), router_at);
   renewals = std::make_unique<LinkedRenewals>(LinkedRenewals::Parts{
       registry, selectors->messages(), programmer, *link, config::router_id(config_now),
       capability_secrets(persistence->hash_key())});
@@ -143,6 +180,22 @@ Status ControlPlane::Impl::make_link_observers() {
   if (auto ok = dead_letters->letters.restore(persistence->index().snapshot()); !ok)
     return fail(std::move(ok.error()), "dead letters");
   return {};
+}
+
+CredentialCheck::Hooks ControlPlane::Impl::credential_hooks() {
+  const auto make_room = [this](const Credential& pass) {
+    const auto gone = groups->failed().find_gone(
+        [&](const Id& agent) { return inband->credentials().holds(agent, pass); });
+    if (gone) spdlog::info("event=agent_gave_way id={}", to_string(*gone));
+    return gone && registry.remove(*gone, now());
+  };
+  // The first configuration is applied before the store is read, and so before `revoked` exists.
+  const auto review = [this] {
+    if (revoked) revoked->review();
+  };
+  return {.veto = [this](const auto&... presented) { return revoked->veto(presented...); },
+          .review = review,
+          .make_room = make_room};
 }
 
 void ControlPlane::Impl::make_inband() {
@@ -169,23 +222,17 @@ void ControlPlane::Impl::make_inband() {
           .reports = renewals->reports(),
           .is_available = [this](std::uint32_t slot) { return forwarding->is_available(slot); },
           .on_registered = on_registered,
-          .replies = std::move(replies)},
+          .replies = std::move(replies),
+          .credentials = credential_hooks()},
       sip_key,
       InBandOptions{.router_id = config::router_id(config_now),
                     .router_name = config_now.router.name,
                     .require_token = config_now.registration.require_token,
                     .requests_per_second = std::max(config_now.limits.punts_per_second / 2, 1u)});
-  inband->credentials().on_full([this](const Credential& pass) {
-    const auto gone = groups->failed().find_gone(
-        [&](const Id& agent) { return inband->credentials().holds(agent, pass); });
-    if (gone) spdlog::info("event=agent_gave_way id={}", to_string(*gone));
-    return gone && registry.remove(*gone, now());
-  });
   link->on_punt(std::bind_front(&InBand::receive, inband.get()));
 }
 
 void ControlPlane::Impl::connect_parts() {
-  forwarding->count_hosts(registry.directory.admission().shares().hosts);
   registry.directory.observe(*forwarding);
   registry.directory.observe(*groups);
   persistence->attach(registry, *peers, tenants, io);
@@ -198,32 +245,8 @@ void ControlPlane::Impl::connect_parts() {
   host->on_log([](const std::string& line, bool warn) {
     spdlog::log(warn ? spdlog::level::warn : spdlog::level::info, "{}", harmless(line));
   });
-  forwarding->on_change([this](std::uint32_t slot) {
-    groups->agent_changed(slot);
-    auto* replication = exchange.replication();
-    if (replication == nullptr) return;
-    replication->members().agent_changed(slot);
-    if (forwarding->is_cut_off(slot)) replication->agent_unreachable(slot);
-  });
-  groups->failed().set_renewals([this](std::uint32_t slot) {
-    const Lease* lease = registry.leases.find(registry.agents().at(slot));
-    return lease == nullptr || lease->renewed_ns < 0
-               ? 0
-               : static_cast<std::uint64_t>(lease->renewed_ns);
-  });
-  groups->failed().set_overdue([this](std::uint32_t slot, std::uint64_t now_ns) {
-    return now_ns >= leases_kept_until_ns &&
-           renewals->renewals().is_overdue(registry.agents().at(slot), now_ns);
-  });
-  forwarding->on_behind([this] { asio::post(io, [this] { forwarding->catch_up(); }); });
-  groups->on_dirty([this] { asio::post(io, [this] { groups->flush(); }); });
   programmer.on_problem(std::bind_front(&Impl::tell_problem, this));
   registry.sweep.on_start([this] { sweep_soon(); });
-  events->set_names([this](const IpAddress& address) {
-    if (const PeerInfo* peer = peers->find_at(address)) return peer->name;
-    auto* replication = exchange.replication();
-    return replication != nullptr ? replication->router_at(address) : std::string();
-  });
   programmer.adjacencies().set_dead_after(config_now.cluster.dead_after_ms);
   programmer.router().set_hash_key(persistence->hash_key().bytes);
   programmer.router().set_id(config::router_id(config_now));
@@ -237,8 +260,6 @@ void ControlPlane::Impl::connect_parts() {
 void ControlPlane::Impl::enforce_revocations() {
   revoked = std::make_unique<RevokedLeases>(
       registry, [this] { asio::post(io, [this] { revoked->work(now()); }); });
-  inband->credentials().set_veto(std::bind_front(&RevokedLeases::veto, revoked.get()));
-  inband->credentials().on_review([this] { revoked->review(); });
   revoked->review();
   registry.revocations.set_effect([this](const Revocations::Done& done) {
     revoked->when_done([this, done] {

@@ -60,7 +60,7 @@ InBand::InBand(Parts parts, const SipKey& key, InBandOptions options)
       tenants_(parts.tenants),
       key_(key),
       options_(std::move(options)),
-      credentials_(registry_, tenants_, options_.require_token),
+      credentials_(registry_, tenants_, options_.require_token, std::move(parts.credentials)),
       addresses_(parts.addresses),
       selectors_(parts.selectors),
       renewals_(parts.renewals),

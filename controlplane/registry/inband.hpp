@@ -66,6 +66,7 @@ class InBand {
     // program only renews its lease.
     std::function<void(const link::SlotHeader& request, bool is_new)> on_registered;
     ReplyPath replies;
+    CredentialCheck::Hooks credentials;
   };
   InBand(Parts parts, const SipKey& key, InBandOptions options);
   InBand(const InBand&) = delete;

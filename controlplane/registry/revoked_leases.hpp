@@ -32,7 +32,7 @@ class RevokedLeases {
   RevokedLeases(const RevokedLeases&) = delete;
   RevokedLeases& operator=(const RevokedLeases&) = delete;
 
-  // See CredentialCheck::Veto.
+  // See CredentialCheck::Hooks::veto.
   std::optional<std::string> veto(const Credential& credential, const Id& agent,
                                   std::string_view name);
   // Applies all records again. Call this when leases have come from the store.

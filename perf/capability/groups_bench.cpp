@@ -51,7 +51,6 @@ class World {
   World() {
     registry_.directory.observe(forwarding_);
     registry_.directory.observe(capabilities_);
-    forwarding_.on_change([this](std::uint32_t slot) { capabilities_.agent_changed(slot); });
     capabilities_.set_router(id_of_name("router/bench"), {Id{{1}}, Id{{2}}});
     programmer_.feed().start_replay(1, link::kMemberGroups);
     capabilities_.use(link::kMemberGroups);
@@ -99,10 +98,23 @@ class World {
   Tenants tenants_{{1, {}}};
   NextHopTable hops_{programmer_, kernel_, registry_.contacts, {0}};
   Peers peers_{hops_, programmer_.router()};
-  Forwarding forwarding_{registry_.agents(), hops_, peers_, programmer_};
+  Forwarding forwarding_{
+      registry_.agents(),
+      registry_.directory.admission().shares().hosts,
+      hops_,
+      peers_,
+      programmer_,
+      {.changed = [this](std::uint32_t slot) { capabilities_.agent_changed(slot); }}};
   CapabilityGroups capabilities_{
-      registry_.directory, forwarding_, peers_,
-      programmer_,         tenants_,    [](std::uint32_t) { return std::uint16_t{0}; }};
+      registry_.directory,
+      forwarding_,
+      peers_,
+      programmer_,
+      tenants_,
+      {.request_flush = [] {},
+       .renewals = {.renewed_ns = [](std::uint32_t) { return std::uint64_t{0}; },
+                    .is_overdue = [](std::uint32_t, std::uint64_t) { return false; }},
+       .program_of = [](std::uint32_t) { return std::uint16_t{0}; }}};
   Dataplane dataplane_;
 };
 

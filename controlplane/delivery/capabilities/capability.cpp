@@ -6,14 +6,14 @@ namespace sluice::controlplane {
 
 CapabilityGroups::CapabilityGroups(Directory& directory, const Forwarding& forwarding,
                                    const Peers& peers, Programmer& programmer,
-                                   const Tenants& tenants, CircuitBreaker::ProgramOf program_of)
+                                   const Tenants& tenants, Callbacks callbacks)
     : agents_(directory.agents()),
       programmer_(programmer),
       shares_(directory.admission().shares()),
       small_(directory, forwarding, peers, programmer),
       any_size_({directory, forwarding, peers, programmer, tenants, book_, shares_}),
-      failed_(directory.agents(), any_size_, programmer.members()),
-      breaker_(directory.agents(), any_size_, book_, std::move(program_of)),
+      failed_(directory.agents(), any_size_, programmer.members(), std::move(callbacks.renewals)),
+      breaker_(directory.agents(), any_size_, book_, std::move(callbacks.program_of)),
       shared_(book_, any_size_, shares_.time),
       active_(&any_size_) {
   small_.stop();
@@ -26,11 +26,8 @@ CapabilityGroups::CapabilityGroups(Directory& directory, const Forwarding& forwa
     any_size_.address_changed(address);
     shared_.book_changed(address);
   });
-}
-
-void CapabilityGroups::on_dirty(const std::function<void()>& request_flush) {
-  small_.on_dirty(request_flush);
-  any_size_.on_dirty(request_flush);
+  small_.on_dirty(callbacks.request_flush);
+  any_size_.on_dirty(callbacks.request_flush);
 }
 
 bool CapabilityGroups::flush() {

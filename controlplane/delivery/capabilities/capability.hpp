@@ -24,9 +24,14 @@ namespace sluice::controlplane {
 
 class CapabilityGroups final : public RegistryObserver, public AddressLeases {
  public:
+  struct Callbacks {
+    // Changes are collected, so the event loop must call flush(), which may request another call.
+    std::function<void()> request_flush;
+    FailedMembers::Renewals renewals;
+    CircuitBreaker::ProgramOf program_of;
+  };
   CapabilityGroups(Directory& directory, const Forwarding& forwarding, const Peers& peers,
-                   Programmer& programmer, const Tenants& tenants,
-                   CircuitBreaker::ProgramOf program_of);
+                   Programmer& programmer, const Tenants& tenants, Callbacks callbacks);
   CapabilityGroups(const CapabilityGroups&) = delete;
   CapabilityGroups& operator=(const CapabilityGroups&) = delete;
 
@@ -34,9 +39,6 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
   void set_router(const Id& router, const CapabilitySecrets& secrets) {
     any_size_.set_router(router, secrets);
   }
-  // Changes are collected. `request_flush` is called when flush() should be called from the event
-  // loop; flush() calls it again if more is left to do.
-  void on_dirty(const std::function<void()>& request_flush);
   bool flush();
   // Calls back when the programmer's tables have the changes that this tenant's agents have caused
   // so far, or all changes so far if no tenant is given. The callback must not change any group.

@@ -17,18 +17,15 @@ namespace sluice::controlplane {
 
 class FailedMembers {
  public:
-  FailedMembers(const AgentTable& agents, MemberGroups& groups, const MemberTable& members)
-      : agents_(agents), groups_(groups), members_(members) {}
-
-  // Sets the function that returns when an agent has renewed its registration. `renewed`: the
-  // monotonic time at which the agent last registered or renewed; 0: never.
-  void set_renewals(std::function<std::uint64_t(std::uint32_t slot)> renewed) {
-    renewed_ns_ = std::move(renewed);
-  }
-  // Sets the function that returns whether an agent should have renewed its registration by now.
-  void set_overdue(std::function<bool(std::uint32_t slot, std::uint64_t now_ns)> is_overdue) {
-    is_overdue_ = std::move(is_overdue);
-  }
+  struct Renewals {
+    // Returns the monotonic time at which the agent last registered or renewed, or 0 if never.
+    std::function<std::uint64_t(std::uint32_t slot)> renewed_ns;
+    // Returns whether the agent should have renewed its registration by now.
+    std::function<bool(std::uint32_t slot, std::uint64_t now_ns)> is_overdue;
+  };
+  FailedMembers(const AgentTable& agents, MemberGroups& groups, const MemberTable& members,
+                Renewals renewals)
+      : agents_(agents), groups_(groups), members_(members), renewals_(std::move(renewals)) {}
 
   // Call this when a host has refused a message to `destination`, an agent or an address, because
   // no program receives at `endpoint`.
@@ -58,11 +55,10 @@ class FailedMembers {
   const AgentTable& agents_;
   MemberGroups& groups_;
   const MemberTable& members_;
-  std::function<std::uint64_t(std::uint32_t)> renewed_ns_;
+  Renewals renewals_;
   std::unordered_map<Id, Failure, IdHash> failures_;  // by agent
   // When a host has last refused a message to an agent with a lease, which need not be a member.
   std::unordered_map<Id, std::uint64_t, IdHash> gone_;
-  std::function<bool(std::uint32_t, std::uint64_t)> is_overdue_;
   std::unordered_set<Id, IdHash> overdue_;  // that are left out for that
   std::uint32_t next_slot_ = 0;             // where the search for more goes on
 };

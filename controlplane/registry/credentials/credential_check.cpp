@@ -97,10 +97,12 @@ int Denied::status() const {
                                                                : Refusal::kBadToken);
 }
 
-CredentialCheck::CredentialCheck(Registry& registry, const Tenants& tenants, bool require_token)
+CredentialCheck::CredentialCheck(Registry& registry, const Tenants& tenants, bool require_token,
+                                 Hooks hooks)
     : registry_(registry),
       tenants_(tenants),
       require_token_(require_token),
+      hooks_(std::move(hooks)),
       state_(std::make_unique<State>()) {}
 
 CredentialCheck::~CredentialCheck() = default;
@@ -365,8 +367,7 @@ std::optional<Denied> CredentialCheck::check_rights(const Proof& proof, const Id
   }
   const CredentialTable& table = registry_.leases.credentials();
   if (table.leases_of(proof.credential) < claims.instances) return std::nullopt;
-  if (holds(agent, proof.credential) || (make_room_ && make_room_(proof.credential)))
-    return std::nullopt;
+  if (holds(agent, proof.credential) || hooks_.make_room(proof.credential)) return std::nullopt;
   return deny(Denial::kPassInstances,
               fmt::format("{} allows {} {} at a router, and that limit is reached; a killed one "
                           "counts until its lease expires",
@@ -403,12 +404,11 @@ std::optional<Denied> CredentialCheck::check_resolve(const Proof& proof, const I
 
 std::optional<Denied> CredentialCheck::ask_veto(const Proof& proof, const Id& agent,
                                                 std::string_view name) {
-  if (!veto_) return std::nullopt;
   if (name.empty()) {
     const std::uint32_t slot = registry_.agents().find(agent);
     if (slot != kNoIndex) name = registry_.agents().at(slot).name_view();
   }
-  auto why = veto_(proof.credential, agent, name);
+  auto why = hooks_.veto(proof.credential, agent, name);
   if (!why) return std::nullopt;
   return deny(Denial::kRevoked, *std::move(why));
 }
@@ -434,7 +434,7 @@ std::optional<Denial> CredentialCheck::why_void(const Credential& credential) co
 }
 
 void CredentialCheck::review() {
-  if (on_review_) on_review_();
+  hooks_.review();
   for (const auto& [number, tenant] : tenants_)
     keys_of(number, tenant);
   for (const Denial reason :

@@ -54,23 +54,23 @@ struct Denied {
 
 class CredentialCheck {
  public:
-  CredentialCheck(Registry& registry, const Tenants& tenants, bool require_token);
+  struct Hooks {
+    // Returns why this agent may not use this credential, or nothing if it may. `name` is empty if
+    // the router does not know it. Asked for Register and Resolve, after all has been proved.
+    std::function<std::optional<std::string>(const Credential&, const Id& agent,
+                                             std::string_view name)>
+        veto;
+    // Called by review(), for the leases that the veto would not have allowed.
+    std::function<void()> review;
+    // Called when a pass has no place for another instance. Returns whether it has ended one of the
+    // leases with this credential.
+    std::function<bool(const Credential&)> make_room;
+  };
+  CredentialCheck(Registry& registry, const Tenants& tenants, bool require_token, Hooks hooks);
   ~CredentialCheck();
   CredentialCheck(const CredentialCheck&) = delete;
   CredentialCheck& operator=(const CredentialCheck&) = delete;
 
-  // Returns why this agent may not use this credential, or nothing if it may. `name` is empty if
-  // the router does not know it. Asked for Register and Resolve, after all has been proved.
-  using Veto = std::function<std::optional<std::string>(const Credential&, const Id& agent,
-                                                        std::string_view name)>;
-  void set_veto(Veto veto) { veto_ = std::move(veto); }
-  // `review` is called by review(), for the leases that the veto would not have allowed.
-  void on_review(std::function<void()> review) { on_review_ = std::move(review); }
-  // `make_room` is called when a pass has no place for another instance. It returns whether it has
-  // ended one of the leases with this credential.
-  void on_full(std::function<bool(const Credential&)> make_room) {
-    make_room_ = std::move(make_room);
-  }
   void set_require_token(bool required) { require_token_ = required; }
   // The addresses that gateways can have. Only from these a pass may have claims that nobody else
   // enforces: source guard then binds its agent to the gateway's port.
@@ -128,9 +128,7 @@ class CredentialCheck {
   const Tenants& tenants_;
   bool require_token_;
   std::vector<IpAddress> gateways_;
-  Veto veto_;
-  std::function<void()> on_review_;
-  std::function<bool(const Credential&)> make_room_;
+  Hooks hooks_;
   std::unique_ptr<State> state_;
   DenialCounts refused_;
   WrongTimes wrong_times_;

@@ -107,7 +107,7 @@ void Events::on_peer_link(const link::PeerLink& event) {
   if (!is_up) quiet_.insert(path);
   // A router withdraws its addresses while its dataplane is down, so the last name is kept.
   std::string& name = router_names_[event.address];
-  if (auto now = router_at_ ? router_at_(event.address) : ""; !now.empty()) name = std::move(now);
+  if (auto now = router_at_(event.address); !now.empty()) name = std::move(now);
   if (!changed && !news) return;
   if (!links_.allow(monotonic_ns())) return;
   const auto where = fmt::format("router={} address={} port={}{}", name.empty() ? "unknown" : name,

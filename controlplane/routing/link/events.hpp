@@ -19,22 +19,22 @@ namespace sluice::controlplane {
 
 class Events final : public LinkObserver {
  public:
-  // `ports`: the port names by index; empty if no port has the index.
-  Events(Link& link, NextHopTable& next_hops, const std::vector<std::string>& ports)
+  // `ports`: the port names by index; empty if no port has the index. `router_at` returns the name
+  // of the router at an address, which is empty if it is unknown.
+  Events(Link& link, NextHopTable& next_hops, const std::vector<std::string>& ports,
+         std::function<std::string(const IpAddress&)> router_at)
       : link_(link),
         next_hops_(next_hops),
         ports_(ports),
-        port_links_(kMaxPorts, [this](std::uint16_t port, bool up) {
-          const bool exists = port < ports_.size() && !ports_[port].empty();
-          if (exists) next_hops_.set_port_carrier(port, up);
-        }) {
+        port_links_(kMaxPorts,
+                    [this](std::uint16_t port, bool up) {
+                      const bool exists = port < ports_.size() && !ports_[port].empty();
+                      if (exists) next_hops_.set_port_carrier(port, up);
+                    }),
+        router_at_(std::move(router_at)) {
     link.observe(*this);
   }
 
-  // Returns the name of the router at an address; empty: unknown.
-  void set_names(std::function<std::string(const IpAddress&)> router_at) {
-    router_at_ = std::move(router_at);
-  }
   void tick(std::uint64_t now_ns);
   // Reads from the dataplane which ports have a link.
   void read_carriers();

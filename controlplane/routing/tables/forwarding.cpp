@@ -17,9 +17,14 @@ constexpr std::uint64_t kRound = std::uint64_t{1} << 32;
 
 }  // namespace
 
-Forwarding::Forwarding(const AgentTable& agents, NextHopTable& next_hops, Peers& peers,
-                       Programmer& programmer)
-    : agents_(agents), next_hops_(next_hops), peers_(peers), programmer_(programmer) {
+Forwarding::Forwarding(const AgentTable& agents, Reserves& hosts, NextHopTable& next_hops,
+                       Peers& peers, Programmer& programmer, Callbacks callbacks)
+    : agents_(agents),
+      hosts_(hosts),
+      next_hops_(next_hops),
+      peers_(peers),
+      programmer_(programmer),
+      callbacks_(std::move(callbacks)) {
   next_hops_.on_change(
       [this](std::uint32_t number, const Hop& before) { hop_changed(number, before); });
 }
@@ -38,7 +43,7 @@ void Forwarding::agent_moved(std::uint32_t slot) {
   attach(slot);
   program(slot);
   next_hops_.release(before);
-  if (changed_) changed_(slot);
+  callbacks_.changed(slot);
 }
 
 void Forwarding::agent_removed(std::uint32_t slot) {
@@ -60,7 +65,7 @@ void Forwarding::attach(std::uint32_t slot) {
   if (there.count == 0) {
     next_hops_.set_contact(number, agent.contact);
     there.tenant = agent.tenant;
-    if (hosts_ != nullptr) hosts_->add(agent.tenant);
+    hosts_.add(agent.tenant);
   }
   attached_[slot] = {number, agent.peer, there.first, kNoIndex};
   if (there.first != kNoIndex) attached_[there.first].previous = slot;
@@ -77,7 +82,7 @@ void Forwarding::detach(std::uint32_t slot) {
   if (at.previous != kNoIndex) attached_[at.previous].next = at.next;
   if (at.next != kNoIndex) attached_[at.next].previous = at.previous;
   if (there.first == slot) there.first = at.next;
-  if (--there.count == 0 && hosts_ != nullptr) hosts_->remove(there.tenant);
+  if (--there.count == 0) hosts_.remove(there.tenant);
   count(next_hops_.at(at.hop), -1);
   if (at.peer != kNoIndex) peers_.remove_agent(at.peer);
 }
@@ -98,22 +103,20 @@ void Forwarding::hop_changed(std::uint32_t number, const Hop& before) {
   // notified of that report even if the hop's agents remain unreachable.
   const bool tell = moved || hop.state != before.state || before.is_undecided();
   if ((!reroute && !tell) || there.count == 0) return;
-  if (request_) {
-    request_step();
-    if (handled_ + there.count > kAgentsPerStep) {
-      there_[number].sweep_until = sweep_until_ = swept_ + kRound;
-      return;
-    }
-    handled_ += there.count;
+  request_step();
+  if (handled_ + there.count > kAgentsPerStep) {
+    there_[number].sweep_until = sweep_until_ = swept_ + kRound;
+    return;
   }
+  handled_ += there.count;
   for (std::uint32_t slot = there.first; slot != kNoIndex; slot = attached_[slot].next) {
     if (reroute) program(slot);
-    if (tell && changed_) changed_(slot);
+    if (tell) callbacks_.changed(slot);
   }
 }
 
 void Forwarding::request_step() {
-  if (!std::exchange(requested_, true)) request_();
+  if (!std::exchange(requested_, true)) callbacks_.request_step();
 }
 
 // Goes through the slots in their order, because following the lists of the hops would wait for the
@@ -140,7 +143,7 @@ void Forwarding::catch_up() {
     }
     for (const std::uint32_t slot : std::span(burst).first(n)) {
       program(slot);
-      if (changed_) changed_(slot);
+      callbacks_.changed(slot);
     }
     done += n;
   }

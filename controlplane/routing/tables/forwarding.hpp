@@ -18,31 +18,28 @@ namespace sluice::controlplane {
 
 class Forwarding final : public RegistryObserver {
  public:
-  // Registers itself as the callback of next_hops.on_change().
-  Forwarding(const AgentTable& agents, NextHopTable& next_hops, Peers& peers,
-             Programmer& programmer);
+  struct Callbacks {
+    // An agent has become reachable or unreachable, or its path has changed.
+    std::function<void(std::uint32_t slot)> changed = [](std::uint32_t) {};
+    // The agents behind changed paths are handled in steps, so the event loop must call catch_up().
+    std::function<void()> request_step = [] {};
+  };
+  // Registers itself as the callback of next_hops.on_change(). `hosts` counts the agents'
+  // addresses.
+  Forwarding(const AgentTable& agents, Reserves& hosts, NextHopTable& next_hops, Peers& peers,
+             Programmer& programmer, Callbacks callbacks);
 
-  // Sets the callback for agents that become reachable or unreachable, or whose path changes.
-  void on_change(std::function<void(std::uint32_t slot)> callback) {
-    changed_ = std::move(callback);
-  }
   // Sets the callback for agents that wait for their first router to fail: it is called when the
   // adjacency of such an agent may have changed. This class does not program the agent's route.
   void on_waiting(std::function<void(std::uint32_t slot)> callback) {
     waiting_ = std::move(callback);
   }
 
-  // The agents behind changed paths are handled in steps if they are many. `request` is then called
-  // when catch_up() should be called from the event loop. Without it, all are handled at once.
-  void on_behind(std::function<void()> request) { request_ = std::move(request); }
   void catch_up();
   // Whether some routes do not follow their paths yet.
   bool is_behind() const { return swept_ < sweep_until_; }
   // The same for the agents at this address.
   bool is_behind(const IpAddress& address) const;
-
-  // Call this before the first agent is added: each address of agents is then counted there.
-  void count_hosts(Reserves& hosts) { hosts_ = &hosts; }
 
   // Returns one of the agents at this address, and the next one at the same address. kNoIndex:
   // none.
@@ -98,20 +95,19 @@ class Forwarding final : public RegistryObserver {
   void count(const Hop& hop, std::int64_t agents);
 
   const AgentTable& agents_;
+  Reserves& hosts_;
   NextHopTable& next_hops_;
   Peers& peers_;
   Programmer& programmer_;
   ChunkedArray<Attachment> attached_;  // by slot
   std::vector<AgentsThere> there_;     // by number of the hop
-  std::function<void(std::uint32_t)> changed_;
+  Callbacks callbacks_;
   std::function<void(std::uint32_t)> waiting_;
-  std::function<void()> request_;
   bool requested_ = false;
   std::size_t handled_ = 0;  // agents that were handled at once since the last step
   // Position of the sweep through all slots: the number of the round, and in the low half the slot.
   std::uint64_t swept_ = 0;
   std::uint64_t sweep_until_ = 0;
-  Reserves* hosts_ = nullptr;
   std::size_t available_ = 0;
   std::size_t unreachable_ = 0;
 };

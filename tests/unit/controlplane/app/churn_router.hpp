@@ -7,16 +7,13 @@
 
 #include <asio/executor_work_guard.hpp>
 #include <asio/io_context.hpp>
-#include <functional>
 #include <memory>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "agent.pb.h"
 #include "controlplane/delivery/capabilities/capability.hpp"
-#include "controlplane/registry/revoked_leases.hpp"
 #include "controlplane/state/records/pass_history_file.hpp"
 #include "controlplane/state/records/persistence.hpp"
 #include "sluice/agent/auth.hpp"
@@ -35,7 +32,6 @@ struct ChurnRouter {
         history_file(config.router.state_dir, registry.leases.credentials().history()) {
     registry.directory.observe(forwarding);
     registry.directory.observe(groups);
-    forwarding.on_change([this](std::uint32_t slot) { groups.agent_changed(slot); });
     persistence->attach(registry, peers, tenants, io);
     EXPECT_TRUE(persistence->load_tenants());
     persistence->tenants().change({}, tenants);
@@ -44,9 +40,7 @@ struct ChurnRouter {
     groups.configure({});
     EXPECT_TRUE(persistence->restore(registry, peers, tenants, now));
     EXPECT_TRUE(persistence->restore_addresses(groups.book(), now));
-    revoked.emplace(registry, [this] { has_revoked = true; });
-    revoked->review();
-    wired.inband.credentials().set_veto(std::bind_front(&RevokedLeases::veto, &*revoked));
+    wired.revoked.review();
     wired.inband.set_request_limit(1'000'000);
     programmer.feed().start_replay(1, link::kMemberGroups);
     groups.use(link::kMemberGroups);
@@ -98,8 +92,8 @@ struct ChurnRouter {
     while (registry.leases.expire(now, 1024, [](const Agent&) {})) {
     }
     do {
-      if (std::exchange(has_revoked, false)) revoked->work(now);
-    } while (registry.sweep.run(now) || has_revoked);
+      if (std::exchange(wired.has_revocation_work, false)) wired.revoked.work(now);
+    } while (registry.sweep.run(now) || wired.has_revocation_work);
     groups.tick(now.monotonic_ns);
     while (groups.flush()) {
     }
@@ -127,16 +121,24 @@ struct ChurnRouter {
   NoHops kernel;
   NextHopTable next_hops{programmer, kernel, registry.contacts, {0}};
   Peers peers{next_hops, programmer.router()};
-  Forwarding forwarding{registry.agents(), next_hops, peers, programmer};
+  Forwarding forwarding{
+      registry.agents(), registry.directory.admission().shares().hosts,
+      next_hops,         peers,
+      programmer,        {.changed = [this](std::uint32_t slot) { groups.agent_changed(slot); }}};
   CapabilityGroups groups{
-      registry.directory, forwarding, peers,
-      programmer,         tenants,    [](std::uint32_t) { return std::uint16_t{0}; }};
+      registry.directory,
+      forwarding,
+      peers,
+      programmer,
+      tenants,
+      {.request_flush = [] {},
+       .renewals = {.renewed_ns = [](std::uint32_t) { return std::uint64_t{0}; },
+                    .is_overdue = [](std::uint32_t, std::uint64_t) { return false; }},
+       .program_of = [](std::uint32_t) { return std::uint16_t{0}; }}};
   WiredInBand wired{registry, tenants, {}, &groups};
   FakeTables dataplane;
   std::unique_ptr<Persistence> persistence;
   PassHistoryFile history_file;
-  std::optional<RevokedLeases> revoked;
-  bool has_revoked = false;
 };
 
 }  // namespace sluice::controlplane::churn_test

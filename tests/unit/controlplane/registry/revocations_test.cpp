@@ -226,12 +226,6 @@ TEST_F(RevocationRecordsTest, TheOldestUndoneRecordsGiveWay) {
 
 class RevokedLeasesTest : public InBandTest {
  protected:
-  RevokedLeasesTest() {
-    inband_.credentials().set_veto(
-        [this](const Credential& credential, const Id& agent, std::string_view name) {
-          return revoked_.veto(credential, agent, name);
-        });
-  }
   void run() {
     while (std::exchange(is_woken_, false) || registry_.sweep.is_running(Denial::kRevoked)) {
       revoked_.work(now());
@@ -263,9 +257,9 @@ class RevokedLeasesTest : public InBandTest {
   }
   std::uint64_t now_s() const { return now().realtime_ns / kNsPerSecond; }
 
-  bool is_woken_ = false;
+  bool& is_woken_ = wired_.has_revocation_work;
   std::uint16_t port_ = 1000;
-  RevokedLeases revoked_{registry_, [this] { is_woken_ = true; }};
+  RevokedLeases& revoked_ = wired_.revoked;
 };
 
 TEST_F(RevokedLeasesTest, APassInUseIsVoidedAlsoIfTheClockIsBehind) {

@@ -199,7 +199,9 @@ TEST_F(Sealing, NeitherATokenNorARevokedPassGetsAVoucher) {
   body.set_trust(1);
   EXPECT_EQ(resolve("a/b/c/d", body).status(), agent::BAD_TOKEN);
   EXPECT_TRUE(vouches(trust(pass(), 1), pass()));
-  inband_.credentials().set_veto([](const auto&...) { return std::optional<std::string>("no"); });
+  const std::vector service{Revoked::parse("acme/prod/web/*").value_or(Revoked{})};
+  ASSERT_TRUE(registry_.revocations.revoke(
+      service, {.tenant = 1, .user = "root", .now_ns = now().realtime_ns}));
   const auto reply = ask(pass(), 1);
   EXPECT_EQ(reply.status(), agent::BAD_TOKEN);
   EXPECT_EQ(reply.trust(), "");

@@ -1,5 +1,6 @@
-// Creates an InBand with the same selectors, heartbeats and call reports as in a router. Only the
-// store, the dataplane and the capability groups are replaced. Use it from one thread only.
+// Creates an InBand with the same selectors, heartbeats, call reports and revocations as in a
+// router. Only the store, the dataplane and the capability groups are replaced. Use it from one
+// thread only.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +15,7 @@
 #include "controlplane/registry/call_reports.hpp"
 #include "controlplane/registry/inband.hpp"
 #include "controlplane/registry/renewals.hpp"
+#include "controlplane/registry/revoked_leases.hpp"
 
 namespace sluice::controlplane {
 
@@ -54,6 +56,7 @@ struct WiredInBand {
                            .ticket_key = kTicketKey,
                            .answer = [this](const link::Beat& beat,
                                             const Envelope& reply) { on_answer(beat, reply); }}),
+        revoked(registry, [this] { has_revocation_work = true; }),
         inband({.registry = registry,
                 .tenants = tenants,
                 .addresses = groups != nullptr ? *groups : addresses,
@@ -62,7 +65,13 @@ struct WiredInBand {
                 .reports = reports,
                 .is_available = [this](std::uint32_t number) { return is_available(number); },
                 .on_registered = [](const link::SlotHeader&, bool) {},
-                .replies = immediate_path()},
+                .replies = immediate_path(),
+                .credentials = {.veto =
+                                    [this](const auto&... presented) {
+                                      return revoked.veto(presented...);
+                                    },
+                                .review = [this] { revoked.review(); },
+                                .make_room = [](const Credential&) { return false; }}},
                SipKey{5, 6}, options) {
     registry.directory.observe(selectors);
   }
@@ -78,6 +87,8 @@ struct WiredInBand {
   SelectorMessages messages;
   Renewals renewals;
   CallReports reports;
+  bool has_revocation_work = false;
+  RevokedLeases revoked;
   InBand inband;
 
  private:

@@ -132,7 +132,9 @@ class MeasuredControlPlane {
   Host host_{kernel_, {}};
   NextHopTable next_hops_{programmer_, host_, registry_.contacts, {}};
   Peers peers_{next_hops_, programmer_.router()};
-  Forwarding forwarding_{registry_.agents(), next_hops_, peers_, programmer_};
+  Forwarding forwarding_{registry_.agents(), registry_.directory.admission().shares().hosts,
+                         next_hops_,         peers_,
+                         programmer_,        {}};
   WiredInBand wired_{registry_, tenants_};
   Link link_{io_, "/nonexistent", programmer_};
   ScanningLink rule_link_;

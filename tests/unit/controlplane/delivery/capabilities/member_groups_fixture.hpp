@@ -17,7 +17,7 @@ class MemberGroupsTest : public ForwardingTest {
   MemberGroupsTest() {
     groups_.stop();
     registry_.directory.observe(capabilities_);
-    forwarding_.on_change([this](std::uint32_t slot) { capabilities_.agent_changed(slot); });
+    on_change_ = [this](std::uint32_t slot) { capabilities_.agent_changed(slot); };
     capabilities_.set_router(id_of_name("router/test"), kSecrets);
     connect();
   }
@@ -75,10 +75,20 @@ class MemberGroupsTest : public ForwardingTest {
 
   static constexpr CapabilitySecrets kSecrets{Id{{1, 2, 3}}, Id{{4, 5, 6}}};
   Tenants tenants_;
-  std::uint16_t program_ = 0;  // of every agent
+  std::uint16_t program_ = 0;     // of every agent
+  std::uint64_t renewed_ns_ = 0;  // of every agent
+  std::function<bool(std::uint32_t slot)> is_overdue_ = [](std::uint32_t) { return false; };
   CapabilityGroups capabilities_{
-      registry_.directory, forwarding_, peers_,
-      programmer_,         tenants_,    [this](std::uint32_t) { return program_; }};
+      registry_.directory,
+      forwarding_,
+      peers_,
+      programmer_,
+      tenants_,
+      {.request_flush = [] {},
+       .renewals = {.renewed_ns = [this](std::uint32_t) { return renewed_ns_; },
+                    .is_overdue = [this](std::uint32_t slot,
+                                         std::uint64_t) { return is_overdue_(slot); }},
+       .program_of = [this](std::uint32_t) { return program_; }}};
   FakeTables tables_;
   std::uint8_t sync_ = 0;
 };

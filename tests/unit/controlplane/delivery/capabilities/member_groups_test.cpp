@@ -366,8 +366,7 @@ TEST_F(MemberGroupsTest, AnOverdueMemberIsLeftOutWhileOthersCanTakeItsTurns) {
     return registry_.agents().find(id_of_name("a/b/c/" + name));
   };
   std::uint32_t well = slot_of("well");
-  capabilities_.failed().set_overdue(
-      [&](std::uint32_t slot, std::uint64_t) { return slot != well; });
+  is_overdue_ = [&](std::uint32_t slot) { return slot != well; };
   const auto is_usable = [&](const char* name) {
     capabilities_.tick(kNsPerSecond);
     return programmer_.members().is_usable(capabilities_.any_size().member_of(slot_of(name)));
@@ -388,9 +387,7 @@ TEST_F(MemberGroupsTest, AMemberThatFailsIsLeftOutForAWhile) {
   join("a/b/c/2", {"echo"}, 4, "10.0.0.2:2");
   answer("10.0.0.2", NextHop::State::kUp);
   pump();
-  std::uint64_t renewed_ns = 0;
   FailedMembers& failed = capabilities_.failed();
-  failed.set_renewals([&](std::uint32_t) { return renewed_ns; });
   const auto slot = registry_.agents().find(id_of_name("a/b/c/2"));
   const auto usable = [&] {
     return programmer_.members().is_usable(capabilities_.any_size().member_of(slot));
@@ -424,7 +421,7 @@ TEST_F(MemberGroupsTest, AMemberThatFailsIsLeftOutForAWhile) {
 
   failed.refused(*parse_endpoint("10.0.0.2:2"), id_of_name("a/b/c/2"), now_ns);
   EXPECT_FALSE(usable()) << "a message to the agent itself tells the same";
-  renewed_ns = now_ns + 1;
+  renewed_ns_ = now_ns + 1;
   EXPECT_EQ(seconds_out(), 0) << "the agent is back";
 
   now_ns += 100 * kNsPerSecond;

@@ -274,7 +274,6 @@ TEST_F(TenantGroupsTest, TenantsTakeTurnsWhenGroupsAreBuilt) {
 
 TEST_F(TenantGroupsTest, MembersAndHostsCountForTheirTenant) {
   quit("a/b/c/host");
-  forwarding_.count_hosts(shares().hosts);
   join("a/b/c/1", {"gpu"}, 5);
   join("a/b/c/2", {}, 4);
   join("a/b/c/3", {}, 4, "[fd00::3]:1");

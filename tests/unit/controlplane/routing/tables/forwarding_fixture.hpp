@@ -38,7 +38,6 @@ class ForwardingTest : public ::testing::Test {
     registry_.directory.admission().set_checks(
         {.address = [this](const auto& address) { return hops_.check_address(address); },
          .storage = nullptr});
-    forwarding_.on_change([this](std::uint32_t slot) { groups_.agent_changed(slot); });
     programmer_.on_problem([](const std::string& what) { ADD_FAILURE() << what; });
   }
 
@@ -89,7 +88,17 @@ class ForwardingTest : public ::testing::Test {
   NextHopTable hops_{programmer_, next_hops_, registry_.contacts, {0, 7, 0}};
   NextHopListener& kernel_ = hops_;  // for what the kernel says
   Peers peers_{hops_, programmer_.router()};
-  Forwarding forwarding_{registry_.agents(), hops_, peers_, programmer_};
+  std::function<void(std::uint32_t)> on_change_ = [this](std::uint32_t slot) {
+    groups_.agent_changed(slot);
+  };
+  bool is_step_requested_ = false;
+  Forwarding forwarding_{registry_.agents(),
+                         registry_.directory.admission().shares().hosts,
+                         hops_,
+                         peers_,
+                         programmer_,
+                         {.changed = [this](std::uint32_t slot) { on_change_(slot); },
+                          .request_step = [this] { is_step_requested_ = true; }}};
   Groups groups_{registry_.directory, forwarding_, peers_, programmer_};
 };
 

@@ -107,8 +107,6 @@ TEST_F(ForwardingTest, AnotherPortIsAnotherAdjacencyForAllAgentsThere) {
 
 TEST_F(ForwardingTest, ManyAgentsFollowTheirPathInSteps) {
   constexpr unsigned kAgents = 9000;
-  bool requested = false;
-  forwarding_.on_behind([&] { requested = true; });
   const auto name = [](unsigned number) { return "a/b/c/" + std::to_string(number); };
   for (unsigned number = 1; number <= kAgents; ++number)
     add(name(number).c_str(), ("10.0.0.2:" + std::to_string(number)).c_str());
@@ -122,7 +120,7 @@ TEST_F(ForwardingTest, ManyAgentsFollowTheirPathInSteps) {
 
   answer("10.0.0.2", NextHop::State::kUp, 2);  // also for those that are done already
   ASSERT_TRUE(registry_.directory.remove(id_of_name(name(kAgents))));
-  while (std::exchange(requested, false))
+  while (std::exchange(is_step_requested_, false))
     forwarding_.catch_up();
   EXPECT_FALSE(forwarding_.is_behind());
   EXPECT_EQ(programmer_.routes().count(), kAgents - 1);

@@ -95,7 +95,9 @@ struct StoringProcess {
   NoHops hops;
   NextHopTable next_hops{programmer, hops, registry.contacts, {}};
   Peers peers{next_hops, programmer.router()};
-  Forwarding forwarding{registry.agents(), next_hops, peers, programmer};
+  Forwarding forwarding{registry.agents(), registry.directory.admission().shares().hosts,
+                        next_hops,         peers,
+                        programmer,        {}};
   Journal::Post post = [this](std::function<void()> work) { posted.push_back(std::move(work)); };
   Journal::Clock clock = [this] { return now; };
   Journal journal{registry, peers,

@@ -66,7 +66,9 @@ class ConfiguratorTest : public ::testing::Test {
   Host host_{kernel_, std::vector<HostPort>(2)};
   NextHopTable next_hops_{programmer_, host_, registry_.contacts, {5, 0}};
   Peers peers_{next_hops_, programmer_.router()};
-  Forwarding forwarding_{registry_.agents(), next_hops_, peers_, programmer_};
+  Forwarding forwarding_{registry_.agents(), registry_.directory.admission().shares().hosts,
+                         next_hops_,         peers_,
+                         programmer_,        {}};
   WiredInBand wired_{registry_, tenants_};
   InBand& inband_ = wired_.inband;
   const Journal::Post post_ = [](const std::function<void()>&) {};
