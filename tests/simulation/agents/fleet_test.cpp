@@ -128,6 +128,10 @@ TEST(AgentFleet, TwoProgramsWithOneFileDoNotBothHandleACall) {
   }
 }
 
+TEST(AgentFleet, OnlyADuplicatedDatagramRunsARepeatableRequestAThirdTime) {
+  run_seed(497, Seal::kOff);
+}
+
 TEST(AgentFleet, ATimeoutNamesAnOutageThatEndedBeforeTheLastAttempt) {
   run_seed(511, Seal::kRequired);
 }

@@ -57,7 +57,8 @@ void Ledger::handled(std::size_t program, const Id& agent, Bytes message) {
       << "a message was changed: " << to_string(*task);
   const bool is_first =
       task->kind == Kind::kAll ? !task->handlers.contains(program) : task->handlers.empty();
-  EXPECT_TRUE(is_first || (task->kind == Kind::kRepeatable && task->handlers.size() == 1))
+  EXPECT_TRUE(is_first ||
+              (task->kind == Kind::kRepeatable && task->handlers.size() <= 1 + task->duplicates))
       << "too often: " << to_string(*task);
   EXPECT_TRUE(task->kind != Kind::kByKey || task->owners.contains(agent))
       << "not at the owner of its key: " << to_string(*task);

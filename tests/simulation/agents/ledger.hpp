@@ -36,6 +36,7 @@ struct Task {
   std::uint64_t ended_ns = 0;    // 0: it is open
   Failure failure;
   std::multiset<std::size_t> handlers;  // programs
+  std::size_t duplicates = 0;           // of its plaintext datagram to a capability (guarantee 2)
   std::set<Id> owners;                  // of its key, at the times when it was offered
   std::string reply;                    // as far as it has arrived
   bool is_orphan = false;               // its sender was killed

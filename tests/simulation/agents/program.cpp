@@ -137,8 +137,10 @@ Status Program::send(std::size_t router, std::span<const Datagram> datagrams) {
     bytes.append(reinterpret_cast<const char*>(datagram.body.data()), datagram.body.size());
     if (const auto in = parse(std::as_bytes(std::span(bytes))); in && has_frame(*in))
       note_sent(*in);
-    travel(bytes.size(), [this, router, from = addresses_[router], bytes] {
+    const auto has_arrived = std::make_shared<bool>();
+    travel(bytes.size(), [this, router, from = addresses_[router], bytes, has_arrived] {
       note_owner(std::as_bytes(std::span(bytes)));
+      if (std::exchange(*has_arrived, true)) note_duplicate(std::as_bytes(std::span(bytes)));
       site_.routers.take(router, from, bytes);
     });
   }
@@ -157,6 +159,15 @@ void Program::note_owner(Bytes datagram) {
         named != nullptr ? &task == named : task.key == envelope.routing_key.get();
     if (is_meant && task.key != 0) task.owners.insert(site_.routers.owner(task.key).value_or(Id{}));
   }
+}
+
+// The router may give each copy of a plaintext first fragment to a different replica.
+void Program::note_duplicate(Bytes datagram) {
+  const auto in = parse(datagram);
+  if (!in || !has_frame(*in) || (in->envelope.flags & message_flag::kCapability) == 0) return;
+  if (!find_option(in->header, OptionKind::kSeal).empty()) return;
+  if (load<Frame>(in->payload.data()).kind() != FrameKind::kPiece) return;
+  if (Task* task = site_.ledger.find(in->payload.subspan(sizeof(Frame)))) ++task->duplicates;
 }
 
 void Program::note_sent(const Received& sent) {

@@ -83,6 +83,7 @@ class Program final : public Network {
   std::size_t other_number(std::size_t router) const noexcept { return router ^ first_router_; }
   void travel(std::size_t bytes, const std::function<void()>& arrive);
   void note_owner(Bytes datagram);
+  void note_duplicate(Bytes datagram);
   void note_sent(const Received& sent);
   void step();
   void take_inbox();
