@@ -403,6 +403,30 @@ class SyncTest(WithRouter, unittest.TestCase):
         counts = re.findall(r"(?:cancelled|has ended|at shutdown|interrupted): (\d+)", done.stderr)
         self.assertEqual(sum(map(int, counts)), 9, done.stderr)
 
+    def test_the_clean_up_of_an_abandoned_handler_can_use_its_message(self):
+        for call in "send", "request":
+            done = subprocess.run([sys.executable, "-B", "-c", f"""if True:
+                import asyncio, gc, sluice
+                async def main():
+                    server, asker = [await sluice.connect(name=f"a/b/{call}/{{n}}", tenant=1, routers="{self.address}",
+                                                          close_timeout_ms=1) for n in "12"]
+                    begun = asyncio.Event()
+                    @server.serve()
+                    async def hang(message):
+                        begun.set()
+                        try:
+                            await asyncio.Future()
+                        finally:
+                            print(message.text)
+                    asyncio.ensure_future(asker.{call}("a/b/{call}/1", "payload"))
+                    await begun.wait()
+                loop = asyncio.new_event_loop()
+                loop.run_until_complete(main())
+                loop.close()
+                gc.collect()"""], cwd=sys.path[0], capture_output=True, text=True, check=False,
+                                  env=os.environ | {"MALLOC_PERTURB_": "35"})
+            self.assertEqual((done.returncode, done.stdout), (0, "payload\n"), done.stderr)
+
     def test_closing_fails_the_calls_of_other_threads(self):
         with self.sync_agent("server", close_timeout_ms=1) as server, \
                 concurrent.futures.ThreadPoolExecutor(1) as threads:
