@@ -144,6 +144,22 @@ TEST_F(RecordOrder, ASuccessorDoesNotGetARecordThatItsPredecessorHasSkipped) {
   EXPECT_EQ(outcomes_.at(skipped), SLUICE_RESTARTED);
 }
 
+TEST_F(RecordOrder, ADrainHandlesTheConfirmedRecordsOfAPublisherThatFellSilent) {
+  world_.deny(publisher_);
+  publish('1');
+  run(1);
+  world_.deny(publisher_, false);
+  publish('2');
+  world_.deny(publisher_);
+  run(10);
+  world_[subscriber_].hand_over(world_.now_ns);
+  world_.flush(subscriber_);
+  run(3000);
+  EXPECT_EQ(handled_, "02");
+  EXPECT_TRUE(world_[subscriber_].is_drained());
+  EXPECT_EQ(world_[subscriber_].tally()[Counter::kDroppedClosing], 0U);
+}
+
 TEST_F(RecordOrder, ARecordInDoubtKeepsItsPlaceWhenTheNameMovesTwice) {
   world_.start(subscriber_);
   world_[subscriber_].hand_over(world_.now_ns);

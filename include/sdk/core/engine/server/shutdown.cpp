@@ -48,11 +48,18 @@ void Shutdown::advance(std::uint64_t now_ns) {
   const auto receives = [&](const Peer& peer) { return is_receiving(peer, now_ns); };
   const bool has_work = handlers_.waiting() != 0 || now_ns < drain_.posts_until_ns ||
                         transport_.peers().any_of(receives);
-  if (has_work && now_ns < drain_.until_ns) {
+  // The remaining records wait for silent publishers, but have been confirmed, so they must run.
+  if (!has_work) deliver_held_records();
+  if ((has_work || handlers_.waiting() != 0) && now_ns < drain_.until_ns) {
     check_ns_ = now_ns + kLookNs;
   } else {
     end_drain();
   }
+}
+
+void Shutdown::deliver_held_records() {
+  for (Peer* peer : transport_.peers().all())
+    records_.deliver_all(*peer);
 }
 
 void Shutdown::end_drain() {
@@ -61,8 +68,7 @@ void Shutdown::end_drain() {
   drain_.posts_until_ns = 0;
   drain_.is_drained = true;
   tally_.expedite_warning();
-  for (Peer* peer : transport_.peers().all())
-    records_.deliver_all(*peer);
+  deliver_held_records();
   for (const MessagePtr& message : admission_.pop_all())
     if (handlers_.return_unfetched(*message, kText)) tally_.lose(Counter::kReturnedClosing);
   requests_.for_each([&](Request& request) {

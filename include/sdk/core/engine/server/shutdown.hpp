@@ -63,6 +63,7 @@ class Shutdown {
   // requests go back to their senders, and unfetched one-way messages are dropped. Running requests
   // get an error reply, and their handlers and nested calls are cancelled.
   void end_drain();
+  void deliver_held_records();
   // Returns true for 500 ms and two cluster round trips after the first finish().
   bool lingers(std::uint64_t now_ns) const noexcept;
   // Returns whether the peer has an incomplete message other than a reply, or records that wait for
