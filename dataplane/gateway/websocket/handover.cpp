@@ -16,17 +16,20 @@ void ClientHandover::hurry(std::uint64_t ns) noexcept {
   if (calls_until_ns_ != kNever) return;
   defers_from_ns_ = clock_.now_ns() + (ns / 2);
   defers_until_ns_ = clock_.now_ns() + ns;
+  serves_until_ns_ = defers_until_ns_ - std::min(2 * kNsPerSecond, ns / 4);
 }
 
 void ClientHandover::limit(std::uint64_t ns) noexcept {
   hurry(ns);
-  calls_until_ns_ = clock_.now_ns() + ns - std::min(2 * kNsPerSecond, ns / 4);
+  calls_until_ns_ = serves_until_ns_;
 }
 
 bool ClientHandover::advance(ClientAgent& agent, bool has_calls) {
   const std::uint64_t now_ns = clock_.now_ns();
-  if (state_ < State::kRefusing && !is_stand_in_)
-    agent.engine().defer_requests(now_ns >= defers_from_ns_ && now_ns < defers_until_ns_);
+  if (state_ < State::kRefusing && !is_stand_in_) {
+    agent.engine().defer_requests(now_ns >= defers_from_ns_ && now_ns < defers_until_ns_,
+                                  serves_until_ns_);
+  }
   const auto if_ahead = [now_ns](std::uint64_t ns) { return now_ns < ns ? ns : kNever; };
   timer_.at(
       std::min({if_ahead(defers_from_ns_), if_ahead(defers_until_ns_), if_ahead(calls_until_ns_)}));

@@ -55,6 +55,8 @@ class ClientHandover {
   // New requests wait at their senders between these two times.
   std::uint64_t defers_from_ns_ = kNever;
   std::uint64_t defers_until_ns_ = kNever;
+  // A request whose timeout expires by this time is served, because it might not outlast the wait.
+  std::uint64_t serves_until_ns_ = 0;
   // Open calls delay the handover until this time, so that an endless one cannot cost other
   // messages.
   std::uint64_t calls_until_ns_ = kNever;

@@ -79,6 +79,8 @@ class MessageView : public FrameView {
   // Returns whether the message has ordered records; see RecordsView.
   bool has_records() const noexcept { return raw().flags == frame_flag::kRecords; }
 
+  // Applies to offers, and to fragments that start a transfer. A timeout of 0 means none.
+  std::uint32_t timeout_ms() const noexcept { return raw().extra.get(); }
   // Only offers and direct messages have an age, which is the time since the call's first offer.
   bool has_age() const noexcept { return raw().next.get() != 0; }
   std::uint32_t age_ms() const noexcept { return raw().next.get() - 1; }
@@ -124,8 +126,7 @@ class FragmentView : public MessageView {
   // A request asks whether the next one may skip its offer, and a reply allows that.
   bool continues_run() const noexcept { return has(frame_flag::kAgain); }
 
-  // These two apply if starts_transfer() is true. A timeout of 0 means none.
-  std::uint32_t timeout_ms() const noexcept { return raw().extra.get(); }
+  // Applies if starts_transfer() is true.
   bool is_single_record() const noexcept { return raw().flags == frame_flag::kSingleRecord; }
 
   // These apply to replies and chunks. Chunks are numbered from 0.

@@ -153,7 +153,9 @@ class Engine {
     server_.shutdown().drain(posts_until_ns, now_ns);
   }
   void shorten_drain(std::uint64_t until_ns) noexcept { server_.shutdown().shorten(until_ns); }
-  void defer_requests(bool defers = true) noexcept { server_.shutdown().defer_requests(defers); }
+  void defer_requests(bool defers = true, std::uint64_t serves_until_ns = 0) noexcept {
+    server_.shutdown().defer_requests(defers, serves_until_ns);
+  }
   void hand_over(std::uint64_t now_ns) { server_.shutdown().hand_over(now_ns); }
   bool has_requests() const { return server_.shutdown().has_requests(); }
   bool is_draining() const noexcept { return server_.drain_state().is_draining(); }

@@ -282,6 +282,30 @@ TEST_F(GatewayMove, AStoppingGatewayDefersRequestsAfterHalfOfItsTime) {
   EXPECT_EQ(arrivals(), "s=2");
 }
 
+TEST_F(GatewayMove, ALongRequestDoesNotCostTheRequestsThatCannotWaitForIt) {
+  const auto request = [this](std::string_view text, int timeout_ms) {
+    sender_->say(kCall, number_ += 2,
+                 fmt::format(R"({{"to":"a/b/c/7","mode":"request","timeout_ms":{}}})", timeout_ms),
+                 text);
+    wait(10);
+  };
+  connect();
+  send("q", "request", "@web/a");
+  client_->frames.drain();
+  hand_over();
+  wait(11'000);
+  request("r", 60'000);  // After this refusal, the sender makes offers.
+  request("s", 3000);
+  EXPECT_EQ(arrivals(), "q=2 s=4");
+  finish(4);
+  wait(4500);
+  request("t", 3000);  // It could still run when the gateway must hand over.
+  EXPECT_EQ(arrivals(), "");
+  finish(2);
+  wait(200);
+  EXPECT_TRUE(has_signal("handed_over"));
+}
+
 TEST_F(GatewayMove, ADrainingRouterDefersRequestsOnlyForAWhile) {
   connect();
   send("q", "request", "@web/a");

@@ -16,6 +16,8 @@ struct DrainState {
   // Another process takes over the name. New requests are refused so that they wait for it, even
   // before the drain begins, and posts stay accepted.
   bool has_successor = false;
+  // Until the drain begins, a request is still accepted if its timeout expires by this time.
+  std::uint64_t serves_until_ns = 0;
 
   // Returns whether the shutdown has begun. This stays true when the agent is drained.
   bool is_draining() const noexcept { return until_ns != kNever; }

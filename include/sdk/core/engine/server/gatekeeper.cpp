@@ -243,7 +243,11 @@ bool Gatekeeper::is_for_any_member(const Peer& peer, const Envelope& envelope) c
 // A draining agent still accepts the transfers for which an accepted record waits. Otherwise, that
 // record would pass them.
 bool Gatekeeper::is_closed_to(const Peer& peer, MessageView frame) const {
-  if (!drain_.is_draining()) return drain_.has_successor && is_request(frame);
+  if (!drain_.is_draining()) {
+    return drain_.has_successor && is_request(frame) &&
+           (frame.timeout_ms() == 0 ||
+            inputs_.now_ns + (frame.timeout_ms() * kNsPerMs) > drain_.serves_until_ns);
+  }
   return drain_.is_drained || is_request(frame) ||
          !requester_of(peer).records.awaits(frame.transfer());
 }

@@ -32,8 +32,12 @@ class Shutdown {
   void shorten(std::uint64_t until_ns) noexcept {
     drain_.until_ns = std::min(drain_.until_ns, until_ns);
   }
-  // Makes new requests wait at their senders for a successor, or ends that wait.
-  void defer_requests(bool defers) noexcept { drain_.has_successor = defers; }
+  // Makes new requests wait at their senders for a successor, or ends that wait. Requests whose
+  // timeouts expire by `serves_until_ns` are exempt, because they cannot delay the move beyond it.
+  void defer_requests(bool defers, std::uint64_t serves_until_ns = 0) noexcept {
+    drain_.has_successor = defers;
+    drain_.serves_until_ns = serves_until_ns;
+  }
   // Starts draining, and tells all peers to hold their messages for the successor.
   void hand_over(std::uint64_t now_ns);
   // Call this when the program handles nothing any more. The first call ends the drain at once.
