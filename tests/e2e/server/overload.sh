@@ -28,7 +28,9 @@ in_host h1 "$sluice" send "$(agent quiet)" "${given[@]}" --count 100 --rate 50 >
 collect quiet
 is "another tenant on the same host registers, and loses nothing" "$(report quiet .received)" 100
 ip -n h1 neighbour flush dev wire1
-check "ARP and ping pass" mentions ' 10 received' in_host h1 ping -q -c 10 -i 0.1 -W 60 10.77.1.1
+# After its first reply, ping waits only two round trips for the last one, whatever -W says.
+answers_ten_pings() { for _ in $(seq 10); do in_host h1 ping -q -c 1 -W 60 10.77.1.1 || return; done; }
+check "ARP and ping pass" answers_ten_pings
 
 ask config set ports.p1.early-discard off >"$work/out"
 ask config commit >"$work/out"
