@@ -8,6 +8,7 @@ were open when it came, and cannot end before the answer; so the question waits 
 import asyncio
 import contextlib
 import dataclasses
+import itertools
 import secrets
 import time
 from collections.abc import AsyncGenerator, Collection
@@ -79,6 +80,7 @@ class Call:
     kinds: set[str]
     name: str  # of its tool or prompt
     number: int = 0  # of its request to the server
+    shown: int = 0  # counts the questions that its caller has seen
     # Only for a caller who can answer:
     replies: asyncio.Queue[Message | Exception] = dataclasses.field(default_factory=asyncio.Queue)
     was_read: asyncio.Event = dataclasses.field(default_factory=asyncio.Event)
@@ -92,6 +94,7 @@ class Question:
     message: Message
     calls: set[Call]  # of which it may be
     expiry: asyncio.TimerHandle | None = None  # while they are several
+    label: str = ""  # its key in `inputRequests`, once its caller has seen it
 
 
 class Questions:
@@ -103,7 +106,8 @@ class Questions:
         self._kinds = set(kinds)
         self._calls: set[Call] = set()
         self._away: dict[str, Call] = {}  # by the state that their caller has got
-        self._open: dict[str, Question] = {}  # by the key that callers see
+        self._open: dict[int, Question] = {}
+        self._keys = itertools.count()
         self._cancelled: dict[str, float] = {}  # when a sender last gave a call up; the latest comes last
         self._has_asked: dict[str, bool] = {}  # by the name of a tool or prompt that has run
         self._ahead: Call | None = None
@@ -143,9 +147,9 @@ class Questions:
             return
         self._take_back(state)
         for key, question in self._questions_of(call).items():
-            if isinstance(request.get("params", "inputResponses", key), dict):
+            if question.label and isinstance(request.get("params", "inputResponses", question.label), dict):
                 del self._open[key]
-                result = member_text(request.text, "params", "inputResponses", key)
+                result = member_text(request.text, "params", "inputResponses", question.label)
                 answer = Message.of(id=question.message.get("id")).with_text("result", result)
                 self._link.tell(without_claims(answer, "result"))
         async with contextlib.aclosing(self._attend(call)) as replies:
@@ -219,13 +223,19 @@ class Questions:
             if not is_away:
                 call.task.cancel()
 
-    def _send_away(self, call: Call, asked: dict[str, Question]) -> Message:
+    def _send_away(self, call: Call, asked: dict[int, Question]) -> Message:
+        """Questions are numbered within their call, because some clients resume by repeating the call from its start,
+        and expect the same keys. Only the state is a secret."""
+        for question in asked.values():
+            if not question.label:
+                call.shown += 1
+                question.label = f"input-{call.shown}"
         state = f"{STATE}{self.agent_id}:{secrets.token_urlsafe(24)}"
         self._away[state] = call
         call.expiry = asyncio.get_running_loop().call_later(ANSWER_S, self._expire, state)
         if len(self._away) > MOST_QUESTIONS:
             self._expire(next(iter(self._away)))
-        requests = ",".join(f'"{key}":{for_caller(question.message).text}' for key, question in asked.items())
+        requests = ",".join(f'"{question.label}":{for_caller(question.message).text}' for question in asked.values())
         result = f'{{"resultType":"input_required","requestState":"{state}","inputRequests":{{{requests}}}}}'
         return Message.of(id=0).with_text("result", result)
 
@@ -243,7 +253,7 @@ class Questions:
             self._refuse(key, INTERNAL, "the client has not answered")
         call.task.cancel()
 
-    def _questions_of(self, call: Call) -> dict[str, Question]:
+    def _questions_of(self, call: Call) -> dict[int, Question]:
         return {key: question for key, question in self._open.items() if question.calls == {call}}
 
     def _take(self, message: Message, number: int | None) -> None:
@@ -260,7 +270,7 @@ class Questions:
             self._add(message, number)
 
     def _add(self, message: Message, number: int | None) -> None:
-        key, calls = secrets.token_hex(8), self._possible_calls(number)
+        key, calls = next(self._keys), self._possible_calls(number)
         question = self._open[key] = Question(message, calls)
         rivals = [other for other, its in self._open.items() if its.calls == calls and kind_of(its.message)]
         if key in rivals and 1 < len(calls) <= len(rivals):  # none of the calls will end
@@ -287,7 +297,7 @@ class Questions:
         return any(at > since and any(call.sender != sender for call in calls)
                    for sender, at in self._cancelled.items())
 
-    def _settle(self, key: str) -> None:
+    def _settle(self, key: int) -> None:
         question = self._open[key]
         if not any(kind_of(question.message) in call.kinds for call in question.calls):
             self._refuse(key, METHOD_NOT_FOUND, "the client does not support this method")
@@ -311,11 +321,11 @@ class Questions:
                 question.calls.remove(call)
                 self._settle(key)
 
-    def _drop(self, key: str) -> Message:
+    def _drop(self, key: int) -> Message:
         question = self._open.pop(key)
         if question.expiry:
             question.expiry.cancel()
         return question.message
 
-    def _refuse(self, key: str, code: int, text: str) -> None:
+    def _refuse(self, key: int, code: int, text: str) -> None:
         self._link.tell(error_for(self._drop(key).get("id"), code, text))

@@ -9,7 +9,7 @@ import time
 
 PREFIX = "io.modelcontextprotocol/"
 kind, lines, is_ready = sys.argv[1], [], False
-waiting = []
+waiting, later = [], {}
 
 
 def send(**members):
@@ -48,6 +48,9 @@ def call(number, name, meta, given):
         send(id=waiting.pop(), result={})
     if (result := misbehave(number, name, given)) is not None:
         send(id=number, result=result)
+    elif name == "questions":
+        later[f"q{number}"] = given[1:]
+        send(id=f"q{number}", **given[0])
     elif name == "question":
         send(id=f"q{number}", **given)
     elif name == "value":
@@ -70,7 +73,9 @@ for line in sys.stdin:
     lines.append(line)
     request = json.loads(line)
     number, method, params = request.get("id"), request.get("method"), request.get("params", {})
-    if method is None and str(number).startswith("q"):
+    if method is None and later.get(number):
+        send(id=number, **later[number].pop(0))
+    elif method is None and str(number).startswith("q"):
         send(id=int(number[1:]), result={"got": request})
     if method == "ping" and kind == "frail":
         sys.exit(1)

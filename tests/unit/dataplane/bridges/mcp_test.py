@@ -163,6 +163,24 @@ class QuestionTest(McpRig):
         roots = await self.call({"method": "roots/list"}, can(roots={}, elicitation={}))
         self.assertEqual(roots["got"]["error"]["code"], -32601)
 
+    async def test_a_call_that_is_repeated_from_its_start_has_the_same_keys(self):
+        """LangGraph resumes like this, with the answers that it has stored under their keys."""
+        async def run(stored):
+            params = {}
+            while True:
+                result = await self.ask("tools/call", can(elicitation={}), name="questions", arguments=[self.FORM] * 2,
+                                        **params)
+                if "inputRequests" not in result or not result["inputRequests"].keys() <= stored.keys():
+                    return result
+                params = {"requestState": result["requestState"], "inputResponses": stored}
+
+        await self.start("--mcp", "t", "--", *STDIO, "old")
+        stored = {}
+        for number in range(2):
+            (key,) = (await run(stored))["inputRequests"]
+            stored[key] = {"n": number}
+        self.assertEqual((await run(stored))["got"]["result"], {"n": 1})
+
     async def test_the_server_is_told_what_it_may_ask(self):
         for options, told in (((), {"elicitation": {}, "sampling": {}}), (("--ask", "none"), {})):
             bridge = await self.start("--mcp", "t", *options, "--", *STDIO, "old")
