@@ -11,6 +11,7 @@ import time
 import traceback
 
 import rows  # noqa: F401
+import rows_bridges  # noqa: F401
 import rows_callers  # noqa: F401
 import rows_declarations  # noqa: F401
 import rows_jobs  # noqa: F401

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import itertools
 import logging
 import re
 import time
@@ -14,8 +15,9 @@ from . import sse, stdio, web
 from .description import Description
 from .link import Link
 from .messages import Down, Failure, Refused, Rejected
-from .server import START_S, Server
+from .server import Server
 from .server_log import ServerLog
+from .session import START_S, Session
 from .waiting import first_of
 
 PROBE_S = 3  # some older servers say nothing to a method that they do not know
@@ -63,6 +65,7 @@ class Bridge:
         self._served = 0  # lives
         self._problem = ""
         self._quiet_until = 0.0
+        self._has_warned_of_sharing = False
         # What the server has turned out to be.
         self._is_sse = description.transport == "sse"
         self._knows_probe = self._knows_ping = True
@@ -124,6 +127,13 @@ class Bridge:
         self.last_error, self.last_error_at = why, time.time()
         self._on_change()
 
+    def _note_sharing(self) -> None:
+        if not self._has_warned_of_sharing:
+            log.warning("mcp/%s has several callers in one session, so each can see what the server keeps for the "
+                        'others; separate them with --sessions caller ("sessions": "caller" in mcp.json), or choose '
+                        '"shared" to accept this', self._description.name)
+        self._has_warned_of_sharing = True
+
     def _enter(self, state: str) -> None:
         self.state = state
         self._on_change()
@@ -141,17 +151,17 @@ class Bridge:
             finally:
                 self._quiet_until = max(self._quiet_until, link.quiet_until)
 
-    async def _greet(self, stack: contextlib.AsyncExitStack, is_sse: bool) -> Server:
+    async def _greet(self, stack: contextlib.AsyncExitStack, is_sse: bool) -> Session:
         """A server gets a second start if it ends at a first message other than `initialize`, as some older ones do, or
         if it was taken for an older one because it was slow. The link is left on the stack."""
         probe_s: float = PROBE_S if self._knows_probe and not is_sse else 0
         was_quick, self._knows_probe = not self._knows_probe, True
         while True:
             async with contextlib.AsyncExitStack() as attempt:
-                server = Server(await attempt.enter_async_context(self._link(is_sse)), self._description,
-                                self._note_failure)
+                link = await attempt.enter_async_context(self._link(is_sse))
+                session = Session(link, self._description, itertools.count(1))
                 try:
-                    if not await first_of(server.greet(probe_s, self._knows_ping), self.stopped.wait()):
+                    if not await first_of(session.greet(probe_s, self._knows_ping), self.stopped.wait()):
                         if probe_s == START_S:
                             raise Refused("the server reported its protocol version too late")
                         probe_s = START_S
@@ -166,11 +176,11 @@ class Bridge:
                         raise
                     probe_s = PROBE_S  # it may have been upgraded
                     continue
-                self._knows_probe = server.has_answered_probe or not self._description.command
+                self._knows_probe = session.has_answered_probe or not self._description.command
                 stack.push_async_exit(attempt.pop_all())
-                return server
+                return session
 
-    async def _reach(self, stack: contextlib.AsyncExitStack) -> Server:
+    async def _reach(self, stack: contextlib.AsyncExitStack) -> Session:
         """A URL does not say which transport it has."""
         try:
             return await self._greet(stack, self._is_sse)
@@ -178,19 +188,20 @@ class Bridge:
             if self._description.command or isinstance(first, Rejected):
                 raise
             try:
-                server = await self._greet(stack, not self._is_sse)
+                session = await self._greet(stack, not self._is_sse)
             except Failure as second:
                 other = "Streamable HTTP" if self._is_sse else "HTTP+SSE"
                 raise Refused(f"{first}; with the transport {other}: {second}") from second
             self._is_sse = not self._is_sse
-            return server
+            return session
 
     async def _serve_once(self) -> None:
         async with contextlib.AsyncExitStack() as stack:
-            server = await self._reach(stack)
+            own = await self._reach(stack)
             if self.stopped.is_set():
                 return
-            stack.callback(server.questions.close)
+            server = Server(own, self._description, self._note_failure, self._note_sharing)
+            stack.push_async_callback(server.sessions.aclose)
             self._check_tools(server)
             self.needs_instance.set()
             stack.callback(self.needs_instance.clear)
@@ -203,13 +214,13 @@ class Bridge:
                     await agent.close(timeout=LAST_S)
 
     def _check_tools(self, server: Server) -> None:
-        if server.tools is None:
+        if (tools := server.own.tools) is None:
             return
-        self.hidden_tools = [name for name in server.tools if not server.offers(name)]
+        self.hidden_tools = [name for name in tools if not server.offers(name)]
         named = self._description.without_tools.union(self._description.tools or ())
-        missing = sorted(named.difference(server.tools))
+        missing = sorted(named.difference(tools))
         if missing and missing != self.missing_tools:
-            self._log.write(f"the server has no tool {', '.join(missing)}; it has {', '.join(server.tools):.1000}",
+            self._log.write(f"the server has no tool {', '.join(missing)}; it has {', '.join(tools):.1000}",
                             logging.WARNING)
         self.missing_tools = missing
 
@@ -224,7 +235,7 @@ class Bridge:
     def _follow(self, agent: sluice.Agent, server: Server) -> None:
         """A silent server has one place, so calls go to other replicas, or wait for their turn at their callers. One
         that waits for the answer to a question must be able to get it."""
-        trouble = "" if server.questions.are_open else server.watch.trouble
+        trouble = "" if server.sessions.have_open_questions else server.own.watch.trouble
         if trouble and self.state == "serving":
             self._offer(agent, server, 1)
             self._note(trouble, "is holding back calls")
@@ -236,8 +247,8 @@ class Bridge:
             self._enter("serving")
 
     async def _serve(self, agent: sluice.Agent, server: Server) -> None:
-        server.questions.agent_id = agent.id
-        watching = asyncio.create_task(server.watch.run(lambda: self._follow(agent, server)))
+        server.own.questions.agent_id = agent.id
+        watching = asyncio.create_task(server.sessions.watch(lambda: self._follow(agent, server)))
         try:
             self._offer(agent, server, PARALLEL)
             await first_of(agent.ready(), self.stopped.wait())
@@ -251,7 +262,7 @@ class Bridge:
                 self._enter("serving")
             await first_of(agent.run(), asyncio.shield(watching), self.stopped.wait())
             if watching.done():
-                self._knows_ping &= not server.watch.has_ended_at_first_request
+                self._knows_ping &= not server.own.watch.has_ended_at_first_request
                 self._note_end(f"the server has failed: {watching.result()}")
             else:
                 self._enter("stopping")
@@ -262,8 +273,8 @@ class Bridge:
     async def _finish(self, agent: sluice.Agent, server: Server) -> None:
         """An agent that drains cannot get the answers to the server's questions, so those come first."""
         until = time.monotonic() + ANSWERS_S
-        while server.questions.are_open and time.monotonic() < until:
+        while server.sessions.have_open_questions and time.monotonic() < until:
             await asyncio.sleep(0.05)
         agent.drain()
-        server.leave()
+        server.sessions.leave()
         await first_of(agent.close(), asyncio.sleep(STOP_S))

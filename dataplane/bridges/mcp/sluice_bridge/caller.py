@@ -1,6 +1,8 @@
-"""Tells a server who calls, and in which trace: in `_meta`, and by HTTP also in headers, which are made from that."""
+"""Tells a server who calls, and in which trace: in `_meta`, and by HTTP also in headers, which are made from that.
+It also decides which callers count as the same."""
 
 import dataclasses
+from typing import NamedTuple, TypeAlias
 
 import sluice
 from sluice.bridging import trace_headers
@@ -9,6 +11,27 @@ from sluice_bridge_common import callers
 from .messages import Json, Message
 
 KEY = "sluice/caller"
+
+Principal: TypeAlias = tuple[int | str | None, ...]
+
+
+def principal_of(message: sluice.Message) -> Principal | None:
+    """Returns the verified identity that owns a session or a question, or None for a plaintext call. It omits the
+    agent's name and pass, which may change between two requests."""
+    caller = message.caller
+    return None if caller is None else (caller.tenant, caller.service, caller.user)
+
+
+class Origin(NamedTuple):
+    """Where a request comes from."""
+
+    sender: str
+    caller: sluice.Caller | None
+    principal: Principal | None
+
+    @staticmethod
+    def of(message: sluice.Message) -> "Origin":
+        return Origin(message.sender, message.caller, principal_of(message))
 
 
 def without_claims(message: Message, place: str) -> Message:

@@ -5,6 +5,7 @@ import re
 from collections.abc import Mapping
 
 MOST_NAME = 24
+SESSIONS = ("caller", "shared")
 
 
 def is_server_name(name: object) -> bool:
@@ -28,6 +29,13 @@ class Description:
     callers: tuple[str, ...] | None = None  # patterns of the services that may call; None: anybody
     asks: frozenset[str] = frozenset({"form", "sampling"})  # what an older server may ask of callers; also "url"
     silence_s: float = 300  # for which the server may say nothing during a call
+    sessions: str | None = None  # one of SESSIONS; None shares the session too, but with a warning
+    session_idle_s: int = 1800
+    max_sessions: int = 200
+
+    @property
+    def hides_tools(self) -> bool:
+        return self.tools is not None or bool(self.without_tools)
 
     def __repr__(self) -> str:
         return f"Description({self.name!r})"

@@ -15,14 +15,14 @@ from sluice_bridge_common import headers
 from sluice_bridge_common.callers import Callers, bare
 
 from . import jsonc, variables
-from .description import Description
+from .description import SESSIONS, Description
 from .passwords import passwords_in
 
 # The first of each row is the usual name; the others are those of Windsurf, Gemini, Cline and Copilot.
 URL, TYPE = ("url", "serverUrl", "httpUrl"), ("type", "transport", "transportType")
 TOOLS, WITHOUT_TOOLS = ("tools", "includeTools"), ("disabledTools", "excludeTools")
 KNOWN = ("command", "args", "env", "envFile", "cwd", "headers", "disabled", "enabled", *URL, *TYPE, *TOOLS,
-         *WITHOUT_TOOLS, "callers")
+         *WITHOUT_TOOLS, "callers", "sessions")
 FOR_CLIENTS = ("alwaysAllow", "autoApprove", "description", "dev", "gallery", "icon", "name", "timeout", "title",
                "trust", "version")
 LOGINS = ("auth", "oauth", "headersHelper")
@@ -49,6 +49,12 @@ class Entry:
 def shown(name: str) -> str:
     """The name of a member, unless it may be a value in the wrong place."""
     return f'"{name}"' if re.fullmatch(r"[^=:\s]{0,32}|[A-Z0-9_]{1,64}|[A-Za-z ]{1,32}", name) else "a key"
+
+
+def asks_for_sessions(key: str, value: Any) -> bool:
+    """Whether a member is meant as "sessions": "caller", however it is spelled."""
+    return (not key.startswith(tuple("_$/")) and bool(re.search("ses+ion", bare(key))) and isinstance(value, str)
+            and bool(re.fullmatch("(?:per)?cal+ers?", bare(value))))
 
 
 def at_home(path: str) -> str:
@@ -91,7 +97,7 @@ class EntryReader:
         tools = self._names(self._one_of(TOOLS))
         common = Description(self._entry.name, tools=None if tools is None or "*" in tools else tools,
                              without_tools=self._names(self._one_of(WITHOUT_TOOLS)) or frozenset(),
-                             callers=self._callers())
+                             callers=self._callers(), sessions=self._sessions(has_command))
         if has_command:
             return self._with_command(common, of_file)
         return self._with_url(dataclasses.replace(common, transport=transport), url)
@@ -108,6 +114,20 @@ class EntryReader:
         except sluice.Error:
             raise self._invalid("callers", '"callers" must be a list of one or more services, such as '
                                            '["acme/prod/web", "acme/tools/*"]') from None
+
+    def _sessions(self, has_command: bool) -> str | None:
+        """A mistake here would let callers see each other's state, so it is an error too."""
+        for key, value in self._members.items():
+            if key != "sessions" and asks_for_sessions(key, value):
+                raise self._invalid(key, f'{shown(key)} is not known; did you mean "sessions"?')
+        if not self._has("sessions"):
+            return None
+        if (sessions := str(self._members["sessions"]).strip().lower()) not in SESSIONS:
+            raise self._invalid("sessions", '"sessions" must be "caller" or "shared"')
+        if sessions == "caller" and has_command:
+            raise self._invalid("sessions", '"sessions": "caller" needs "url"; a stdio server has one session, and can '
+                                            'tell its callers apart by _meta["sluice/caller"]')
+        return sessions
 
     def _env_file(self) -> dict[str, str]:
         if not self._has("envFile"):

@@ -62,6 +62,11 @@ class Link(abc.ABC):
     async def expect_requests(self) -> None:
         """Returns when the server has a way to send what is no part of a reply."""
 
+    @property
+    def has_issued_session(self) -> bool:
+        """Whether the server tells this link from those of other clients, and so may keep state for it."""
+        return False
+
     def is_frozen(self) -> bool:
         """Whether the server is known to be unable to work."""
         return False

@@ -9,6 +9,7 @@ import os
 import re
 import shutil
 import sys
+from typing import Any
 
 import sluice
 from sluice_bridge_common import callers, headers, logs
@@ -16,7 +17,7 @@ from sluice_bridge_common.command import take_signals
 
 from . import a2a_alias, overview, report, server_list, survey
 from .bridge import Bridge
-from .description import MOST_NAME, Description, is_server_name
+from .description import MOST_NAME, SESSIONS, Description, is_server_name
 from .headers import file_option
 from .jsonc import Invalid
 from .messages import Down, Refused
@@ -32,8 +33,9 @@ USAGE = """%(prog)s AGENT-FILE --mcp NAME [--tools A,B] -- COMMAND...
 
 DESCRIPTION = """Offers an MCP server as the capability mcp/NAME, as long as the server responds. The
 bridge starts COMMAND and speaks to it by stdio, or reaches a server by HTTP. Clients
-find its tools at a gateway, at /mcp and /mcp/NAME. All of them share this one server.
-With --config, it does so for each server of a list. --list shows those of the whole fleet."""
+find its tools at a gateway, at /mcp and /mcp/NAME. They share one session with the server,
+unless --sessions says otherwise.
+With --config, the bridge offers each server of a list. --list shows those of the whole fleet."""
 
 EPILOG = """exit status:
   0  stopped by SIGTERM or SIGHUP, which let running calls finish for up to 20 s, or by SIGINT
@@ -44,6 +46,7 @@ EPILOG = """exit status:
 examples:
   sluice-bridge tools.agent --mcp files -- mcp-server-filesystem /srv/shared
   sluice-bridge tools.agent --mcp github=http://127.0.0.1:9000/mcp --tools search_code,get_issue
+  sluice-bridge tools.agent --mcp shop=http://127.0.0.1:9001/mcp --sessions caller
   sluice-bridge tools.agent --config ~/.cursor/mcp.json
 """
 
@@ -74,10 +77,39 @@ def seconds(text: str) -> int:
     return int(text)
 
 
+def count(text: str) -> int:
+    if not re.fullmatch("[0-9]{1,9}", text) or int(text) < 1:
+        raise argparse.ArgumentTypeError(f"'{text}' is not a whole number of at least 1")
+    return int(text)
+
+
 def kinds(text: str) -> frozenset[str]:
     if not (found := frozenset(names(text) if text != "none" else ())) <= {"form", "url", "sampling"}:
         raise argparse.ArgumentTypeError(f"'{text}' is neither 'none' nor a list of 'form', 'url' and 'sampling'")
     return found
+
+
+def add_session_options(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--sessions", choices=SESSIONS,
+                        help="caller: give each service and each signed-in user its own session with the server at "
+                             "URL, and deny plaintext calls; shared: use one session for all (the default, which "
+                             'warns); with --config: for the servers that have a URL and no "sessions"')
+    parser.add_argument("--session-idle", metavar="SECONDS", type=seconds,
+                        help="delete a caller's session after this long without calls "
+                             f"(default: {Description.session_idle_s})")
+    parser.add_argument("--max-sessions", metavar="N", type=count,
+                        help="reject further callers while this many have a session with one server "
+                             f"(default: {Description.max_sessions})")
+
+
+def check_session_options(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
+    if options.sessions and options.list:
+        parser.error("--sessions requires --mcp or --config")
+    if options.sessions == "caller" and options.command:
+        parser.error("--sessions caller applies only to a server with a URL; a stdio server has one session, and can "
+                     'tell its callers apart by _meta["sluice/caller"]')
+    if (options.session_idle or options.max_sessions) and options.sessions != "caller" and not options.config:
+        parser.error("--session-idle and --max-sessions require --sessions caller or --config")
 
 
 def parse(arguments: list[str]) -> argparse.Namespace:
@@ -109,6 +141,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--ask", metavar="KINDS", type=kinds, default=Description.asks,
                         help="what a server of an older MCP revision may request from callers: any of "
                              "form,url,sampling, or none (default: form,sampling)")
+    add_session_options(parser)
     end = arguments.index("--") if "--" in arguments else len(arguments)
     options = parser.parse_args(arguments[:end])
     options.command = arguments[end + 1:]
@@ -119,6 +152,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     if options.callers and options.list:
         parser.error("--callers requires --mcp or --config")
     options.callers = callers.checked(parser, options.callers)
+    check_session_options(parser, options)
     if options.url and not re.fullmatch(r"(http|ws)s?://[^/?#@\s]+[^?#\s]*", options.url):
         parser.error(f"--url must be like {survey.USUAL_URL}")
     if options.file is None and not os.environ.get("SLUICE_PASS") and not (options.check or options.list):
@@ -135,9 +169,16 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     return options
 
 
+def common_fields(options: argparse.Namespace) -> dict[str, Any]:
+    """Returns the fields of Description that the entries of a list cannot set."""
+    return {"silence_s": options.silence, "asks": options.ask,
+            "session_idle_s": options.session_idle or Description.session_idle_s,
+            "max_sessions": options.max_sessions or Description.max_sessions}
+
+
 def description_of(options: argparse.Namespace) -> Description:
     return Description(options.name, command=tuple(options.command), url=options.url, headers=tuple(options.header),
-                       header_files=tuple(options.header_file), silence_s=options.silence, asks=options.ask,
+                       header_files=tuple(options.header_file), sessions=options.sessions, **common_fields(options),
                        tools=None if options.tools is None else frozenset(options.tools), callers=options.callers)
 
 
@@ -150,7 +191,7 @@ async def bridge(options: argparse.Namespace) -> None:
 async def bridge_list(options: argparse.Namespace) -> None:
     notifier = Notifier()
     logging.getLogger().addHandler(notifier)
-    running = Supervisor(options.config, options.file, options.callers, silence_s=options.silence, asks=options.ask)
+    running = Supervisor(options.config, options.file, options.callers, options.sessions, **common_fields(options))
     if report.has_one_name(options.file):
         raise sluice.Error("each listed server is an agent, so AGENT-FILE must be a regular file with a pass and no "
                            "name: sluice pass create SERVICE --offer 'mcp/*' --file AGENT-FILE")

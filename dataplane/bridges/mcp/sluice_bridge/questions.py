@@ -13,9 +13,7 @@ import secrets
 import time
 from collections.abc import AsyncGenerator, Collection
 
-import sluice
-
-from .caller import without_claims
+from .caller import Origin, without_claims
 from .link import Link
 from .messages import (INTERNAL, INVALID_PARAMS, METHOD_NOT_FOUND, PREFIX, Down, Json, Message, Refused, error_for,
                        member_text)
@@ -33,7 +31,7 @@ UNCLEAR = "the bridge cannot tell which of its callers this request is for; try 
 
 
 def capabilities_for(kinds: Collection[str]) -> Json:
-    """Roots are never announced: a server keeps them, and all callers share it."""
+    """Roots are never announced: a server keeps them, and callers may share it."""
     found: Json = {"sampling": {}} if "sampling" in kinds else {}
     if "url" in kinds:
         found["elicitation"] = {kind: {} for kind in ("form", "url") if kind in kinds}
@@ -59,12 +57,6 @@ def kind_of(question: Message) -> str:
     return "sampling" if question.get("method") == "sampling/createMessage" else ""
 
 
-def is_same_principal(first: sluice.Caller | None, second: sluice.Caller | None) -> bool:
-    """The agent's name and pass may change between two requests. A plaintext call has no principal to compare with."""
-    return first is None or second is not None and (
-        (first.tenant, first.service, first.user) == (second.tenant, second.service, second.user))
-
-
 def for_caller(question: Message) -> Message:
     patch: Json = {"id": None, "jsonrpc": None}
     if question.get("params", "_meta", "progressToken") is not None:
@@ -75,8 +67,7 @@ def for_caller(question: Message) -> Message:
 @dataclasses.dataclass(eq=False)
 class Call:
     request: Message
-    sender: str
-    caller: sluice.Caller | None
+    origin: Origin
     kinds: set[str]
     name: str  # of its tool or prompt
     number: int = 0  # of its request to the server
@@ -118,12 +109,17 @@ class Questions:
     def are_open(self) -> bool:
         return bool(self._open)
 
+    @property
+    def are_pending(self) -> bool:
+        """Whether a caller may still come back, if only for a response that has arrived meanwhile."""
+        return bool(self._open or self._away)
+
     @staticmethod
     def is_answer(request: Message) -> bool:
         return request.get("method") in ASKING and str(request.get("params", "requestState")).startswith(STATE)
 
-    def new_call(self, request: Message, sender: str, caller: sluice.Caller | None) -> Call:
-        return Call(request, sender, caller, kinds_of(request) & self._kinds, str(request.get("params", "name"))[:200])
+    def new_call(self, request: Message, origin: Origin) -> Call:
+        return Call(request, origin, kinds_of(request) & self._kinds, str(request.get("params", "name"))[:200])
 
     async def begin(self, call: Call, replies: AsyncGenerator[Message, None]) -> AsyncGenerator[Message, None]:
         """Yields the replies of the server up to its response, or a response that requires input."""
@@ -135,11 +131,11 @@ class Questions:
             async for reply in passed:
                 yield reply
 
-    async def go_on(self, request: Message, caller: sluice.Caller | None) -> AsyncGenerator[Message, None]:
-        """The same for the request with which a caller comes back."""
+    async def go_on(self, request: Message, origin: Origin) -> AsyncGenerator[Message, None]:
+        """The same for the request with which a caller comes back. A plaintext call has no principal to compare."""
         state = request.get("params", "requestState")
         call = self._away.get(state)
-        if call is None or not is_same_principal(call.caller, caller) or any(
+        if call is None or call.origin.principal not in (None, origin.principal) or any(
                 call.request.get(*path) != request.get(*path)
                 for path in (["method"], ["params", "name"], ["params", "uri"])):
             yield error_for(0, INVALID_PARAMS, "the server no longer waits for this input, or it is another replica; "
@@ -294,7 +290,7 @@ class Questions:
     def _may_be_cancelled(self, calls: set[Call]) -> bool:
         """Whether the question may be that of a call which another sender has given up."""
         since = time.monotonic() - CANCELLED_S
-        return any(at > since and any(call.sender != sender for call in calls)
+        return any(at > since and any(call.origin.sender != sender for call in calls)
                    for sender, at in self._cancelled.items())
 
     def _settle(self, key: int) -> None:
@@ -310,8 +306,8 @@ class Questions:
     def _forget(self, call: Call, has_ended: bool) -> None:
         self._learn(call, False)
         if not has_ended:
-            self._cancelled.pop(call.sender, None)
-            self._cancelled[call.sender] = time.monotonic()
+            self._cancelled.pop(call.origin.sender, None)
+            self._cancelled[call.origin.sender] = time.monotonic()
             if len(self._cancelled) > 2:  # of two senders, one is always another
                 del self._cancelled[next(iter(self._cancelled))]
         for key, question in list(self._open.items()):

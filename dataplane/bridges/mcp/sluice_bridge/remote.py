@@ -118,20 +118,28 @@ def target_of(response: aiohttp.ClientResponse) -> URL | None:
     return None
 
 
-class Remote:
-    """It tells `link` of failed connections, and of the pauses that the server asks for."""
+class Site:
+    """What all sessions with one server have in common. Raises Down."""
 
-    def __init__(self, description: Description, link: Link) -> None:
+    def __init__(self, description: Description) -> None:
         try:
             url = client.url_of(description.url)
-            self._login = aiohttp.BasicAuth.from_url(url)
+            self.login = aiohttp.BasicAuth.from_url(url)
             self.url = url.with_user(None)
         except ValueError as error:
             raise Down("its URL is not valid") from error
-        self._link = link
-        self._headers = Headers(description)
-        self._proxy = proxy_for(self.url)
-        # All callers share one session, which a load balancer may keep at its server by a cookie.
+        self.headers = Headers(description)
+        self.proxy = proxy_for(self.url)
+
+
+class Remote:
+    """Makes the requests of one session. It tells `link` of failed connections, and of the pauses that the server asks
+    for. `owner` has the headers that name the session's caller, and is empty for the bridge's own session."""
+
+    def __init__(self, site: Site, link: Link, owner: dict[str, str]) -> None:
+        self.site, self.url, self._proxy = site, site.url, site.proxy
+        self._link, self._owner = link, owner
+        # A load balancer may keep the session at its server by a cookie.
         self._session = client.session({}, aiohttp.CookieJar(unsafe=True))
         self._sending: set[asyncio.Timeout] = set()
         self._responses: set[aiohttp.ClientResponse] = set()
@@ -164,8 +172,8 @@ class Remote:
                 response.release()
 
     async def _send(self, method: str, url: URL, own: dict[str, str], body: str | None) -> aiohttp.ClientResponse:
-        login = {"Authorization": self._login.encode()} if self._login else {}
-        headers = {name.lower(): (name, value) for part in (login, self._headers.now(), own)
+        login = {"Authorization": self.site.login.encode()} if self.site.login else {}
+        headers = {name.lower(): (name, value) for part in (login, self.site.headers.now(), self._owner, own)
                    for name, value in part.items()}
         redirections = 0
         while True:

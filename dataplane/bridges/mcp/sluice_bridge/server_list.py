@@ -10,7 +10,7 @@ from sluice_bridge_common import logs
 
 from . import jsonc, variables
 from .description import MOST_NAME, is_server_name
-from .entry import URL, Entry, EntryReader
+from .entry import URL, Entry, EntryReader, asks_for_sessions
 from .jsonc import Invalid, Object
 
 MOST_SERVERS = 100  # each is an agent, and most are processes
@@ -47,6 +47,9 @@ def _read(path: str, may_be_pipe: bool) -> Listing:
     if not isinstance(whole, Object):
         raise Invalid(f'{path}:1: expected an object such as {{"mcpServers": {{...}}}}')
     top = whole["mcp"] if "mcpServers" not in whole and _is_section(whole.get("mcp")) else whole  # VS Code's settings
+    for key, value in top.items():
+        if asks_for_sessions(key, value):
+            raise Invalid(f'{path}:{top.lines[key]}: "sessions" belongs in the entry of each server')
     entries = Listing()
     if _has_projects(top):
         entries.warning = (f'{path}:{top.lines["projects"]}: the servers below "projects" are not read; copy the '
@@ -76,6 +79,8 @@ def check(path: str) -> int:
     entries = _read(path, may_be_pipe=True)
     for entry in entries:
         way = "disabled" if not entry.description else "by stdio" if entry.description.command else "by HTTP"
+        if entry.description and entry.description.sessions == "caller":
+            way += ", with a session for each caller"
         problem = entry.error or entry.obstacle
         for text in (f"error: {problem}" if problem else way, *(f"warning: {text}" for text in entry.warnings)):
             print(logs.plain(f"mcp/{entry.name}: {text}"))

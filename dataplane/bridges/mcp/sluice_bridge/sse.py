@@ -14,21 +14,31 @@ from . import caller
 from .description import Description
 from .link import Channel, Pace
 from .messages import TOO_LARGE, Down, Message, Refused, Rejected, why_unreadable
-from .remote import Remote, failure_of, is_same_site
+from .remote import Remote, Site, failure_of, is_same_site
 from .server_log import ServerLog
 
 ENDPOINT_S = 10
 
 
 class Sse(Channel):
+    """`owner` is as for Remote."""
+
     is_metered = True
 
-    def __init__(self, description: Description, server_log: ServerLog) -> None:
+    def __init__(self, site: Site, owner: dict[str, str], server_log: ServerLog) -> None:
         super().__init__()
-        self._remote = Remote(description, self)
+        self._remote = Remote(site, self, owner)
         self._log = server_log
         self._endpoint: asyncio.Future[URL] = asyncio.get_running_loop().create_future()
         self._reading = asyncio.create_task(self._read())
+
+    @property
+    def has_issued_session(self) -> bool:
+        return True
+
+    def another(self, owner: dict[str, str]) -> "Sse":
+        """Returns a link for a further session."""
+        return Sse(self._remote.site, owner, self._log)
 
     async def notify(self, message: Message) -> None:
         if not self._endpoint.done():
@@ -101,5 +111,5 @@ class Sse(Channel):
 
 @contextlib.asynccontextmanager
 async def connected(description: Description, server_log: ServerLog) -> AsyncIterator[Sse]:
-    async with contextlib.aclosing(Sse(description, server_log)) as link:
+    async with contextlib.aclosing(Sse(Site(description), {}, server_log)) as link:
         yield link

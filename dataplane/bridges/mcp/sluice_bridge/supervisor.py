@@ -54,12 +54,15 @@ def is_in_the_way(earlier: Running, successor: Running) -> bool:
 
 class Supervisor:
     """Raises Invalid if the list as a whole is. Later, such a list leaves the servers as they are.
-    `callers`: for the servers that name none. `common`: fields of Description that hold for all servers."""
+    `callers`: for the servers that name none. `sessions`: likewise, but only for those with a URL.
+    `common`: fields of Description that hold for all servers."""
 
-    def __init__(self, path: str, agent_file: str | None, callers: Callers = None, **common: Any) -> None:
+    def __init__(self, path: str, agent_file: str | None, callers: Callers = None, sessions: str | None = None,
+                 **common: Any) -> None:
         self.stopped, self.hurry = asyncio.Event(), asyncio.Event()
         self.passwords = Passwords()
         self._path, self._agent_file, self._callers, self._common = path, agent_file, callers, common
+        self._sessions = sessions
         self._changed = asyncio.Event()
         self._current: dict[str, Running] = {}
         self._earlier: list[Running] = []  # whose entries have changed or gone
@@ -152,10 +155,14 @@ class Supervisor:
         if stand_in and stand_in.description == description:  # the change is taken back
             self._earlier.remove(stand_in)
             return stand_in
-        whole = dataclasses.replace(description, callers=description.callers or self._callers, **self._common)
+        whole = dataclasses.replace(description, callers=description.callers or self._callers,
+                                    sessions=self._sessions_of(description), **self._common)
         bridge = Bridge(whole, self._agent_file, keeps_trying=True, on_change=self._changed.set)
         bridge.has_stand_in = stand_in is not None
         return Running(description, bridge, asyncio.create_task(bridge.run()))
+
+    def _sessions_of(self, description: Description) -> str | None:
+        return description.sessions or (self._sessions if description.url else None)
 
     def _log_news(self, entry: Entry, before: Entry) -> None:
         if entry.error and entry.error != before.error:
@@ -173,12 +180,13 @@ class Supervisor:
 
     def _retire(self) -> None:
         """A server goes on until its successor serves, or has failed because the two cannot run at once. It does
-        not go on for callers that may no longer be wanted."""
+        not go on for callers that may no longer be wanted, or that should no longer share a session."""
         self._earlier = [running for running in self._earlier if not running.task.done()]
         for running in self._earlier:
             successor = self._current.get(running.description.name)
             if (not successor or not running.is_offered or successor.is_offered or is_in_the_way(running, successor)
-                    or successor.description.callers != running.description.callers):
+                    or successor.description.callers != running.description.callers
+                    or self._sessions_of(successor.description) == "caller" != self._sessions_of(running.description)):
                 running.bridge.stopped.set()
         for name, running in self._current.items():
             running.bridge.has_stand_in = self._stand_in_for(name) is not None

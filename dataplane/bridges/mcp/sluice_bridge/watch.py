@@ -22,13 +22,13 @@ METERED_ASK_AFTER, METERED_ASK_EVERY = 300, 60
 class Watch:
     """`ask` sends a request with this method. `methods`: harmless ones; a server may ignore them, so its silence
     means nothing until it has answered one. `proven`: it has answered the first. `work_limit`: of ticks for which it
-    may be silent during a call."""
+    may be silent during a call. `probes_idle`: it is also asked when it has no work."""
 
     def __init__(self, link: Link, ask: Callable[[str], Awaitable[object]], methods: list[str], *, proven: bool,
-                 work_limit: float) -> None:
+                 work_limit: float, probes_idle: bool = True) -> None:
         self.trouble = ""  # why the server should get no further calls
         self._link, self._ask, self._methods, self._is_proven = link, ask, methods, proven
-        self._work_limit = work_limit
+        self._work_limit, self._probes_idle = work_limit, probes_idle
         self._limit: float = IDLE_LIMIT
         self._calls = 0
         self._cancelled = self._cancelled_before_answer = 0  # calls on which the server may still work
@@ -37,6 +37,10 @@ class Watch:
         self._unreachable = ""
         self._quiet = self._waited = self._unanswered = self._frozen = 0  # ticks; `waited`: those with a call
         self._since_asked = METERED_ASK_EVERY
+
+    def another(self, link: Link, ask: Callable[[str], Awaitable[object]]) -> "Watch":
+        """Returns a watch for a further session with the same server. Idle sessions cause no requests."""
+        return Watch(link, ask, self._methods, proven=self._is_proven, work_limit=self._work_limit, probes_idle=False)
 
     @contextlib.contextmanager
     def call(self) -> Iterator[None]:
@@ -59,16 +63,23 @@ class Watch:
             if not self._is_proven:
                 self._begin_asking()
             while not (await asyncio.wait({self._link.end}, timeout=TICK_S))[0]:
-                self._count()
-                if why := self._verdict():
-                    self._link.give_up(why)
-                    continue
-                if self._is_due():
-                    self._begin_asking()
-                on_tick()
+                self.tick()
+                if not self._link.end.done():
+                    on_tick()
             return self._link.end.result()
         finally:
-            self._stop_asking()
+            self.close()
+
+    def tick(self) -> None:
+        """Ends the link if the server is dead. Whoever does not use run() calls this, and at last close()."""
+        self._count()
+        if why := self._verdict():
+            self._link.give_up(why)
+        elif self._is_due():
+            self._begin_asking()
+
+    def close(self) -> None:
+        self._stop_asking()
 
     @property
     def _has_work(self) -> bool:
@@ -109,7 +120,7 @@ class Watch:
             return self._quiet >= ASK_AFTER - 1
         if self._unreachable or self._link.is_doubted:
             return self._since_asked >= (SILENT_AFTER if self._unreachable else ASK_AFTER)
-        return (min(self._quiet, self._since_asked) >= METERED_ASK_AFTER
+        return (self._probes_idle and min(self._quiet, self._since_asked) >= METERED_ASK_AFTER
                 or self._waited >= SILENT_AFTER and self._since_asked >= METERED_ASK_EVERY)
 
     def _begin_asking(self) -> None:

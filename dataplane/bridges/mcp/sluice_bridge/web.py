@@ -16,7 +16,7 @@ from .description import Description
 from .link import Link, Open, Pace
 from .messages import (TOO_LARGE, VERSION, Down, Message, Refused, SessionLost, cancellation_of, unreadable,
                        why_unreadable)
-from .remote import Remote, failure_of
+from .remote import Remote, Site, failure_of
 from .waiting import first_of
 
 SESSION = "Mcp-Session-Id"
@@ -25,6 +25,7 @@ NAMED_BY = {"tools/call": "name", "prompts/get": "name", "resources/read": "uri"
 RESUME_S, SOONEST_RESUME_S, LATEST_RESUME_S = 1.0, 0.1, 60.0  # unless the server names a time, and its limits
 MOST_FAILED_RESUMES = 3
 LISTEN_S, SHORT_LISTEN_S = 2, 0.1  # for the server's own stream to open; the second once that has been too short
+DELETE_S, CALLER_DELETE_S = 1, 5  # for the end of a session; those of callers may end by the hundred
 PASSING = (409, 429, 502, 503, 504)  # after these, that stream is asked for again
 
 
@@ -42,21 +43,32 @@ def mirrored(schema: object, arguments: object) -> Iterator[tuple[str, str]]:
 
 
 class Web(Link):
-    """`schemas`: those of the arguments, by tool."""
+    """`schemas`: those of the arguments, by tool. `owner` is as for Remote."""
 
     is_metered = True
 
-    def __init__(self, description: Description) -> None:
+    def __init__(self, site: Site, owner: dict[str, str]) -> None:
         super().__init__()
         self.schemas: dict[str, object] = {}
-        self._remote = Remote(description, self)
+        self._remote = Remote(site, self, owner)
         self._session_id: str | None = None
-        self._knocking = asyncio.create_task(self._remote.knock())
+        self._knocking = None if owner else asyncio.create_task(self._remote.knock())
+        self._delete_s = CALLER_DELETE_S if owner else DELETE_S
         self._listening: asyncio.Task[None] | None = None
         self._has_listened = asyncio.Event()
         self._listen_s: float = LISTEN_S
         self._relisten_s = RESUME_S
         self._bears_ping = False
+
+    @property
+    def has_issued_session(self) -> bool:
+        return self._session_id is not None
+
+    def another(self, owner: dict[str, str]) -> "Web":
+        """Returns a link for a further session, which starts with what this one has learned about the server."""
+        link = Web(self._remote.site, owner)
+        link.schemas, link._listen_s, link._bears_ping = dict(self.schemas), self._listen_s, self._bears_ping
+        return link
 
     async def exchange(self, request: Message) -> AsyncGenerator[Message, None]:
         self._check_open()
@@ -251,9 +263,9 @@ class Web(Link):
             task.cancel()
         try:
             await self._remote.flush()
-            if self._session_id and self.version and not self.end.done():
+            if self._session_id and self.version:
                 with contextlib.suppress(Down, Refused, asyncio.TimeoutError):
-                    await asyncio.wait_for(self._end_session(), 1)
+                    await asyncio.wait_for(self._end_session(), self._delete_s)
         finally:
             self.give_up("the bridge closed the connection")
             await self._remote.close()
@@ -287,5 +299,5 @@ def messages_in(body: bytes, is_meant: bool) -> list[Message]:
 
 @contextlib.asynccontextmanager
 async def connected(description: Description) -> AsyncIterator[Web]:
-    async with contextlib.aclosing(Web(description)) as link:
+    async with contextlib.aclosing(Web(Site(description), {})) as link:
         yield link

@@ -55,6 +55,22 @@ class ListTest(unittest.TestCase):
             entry = self.entry(command="sh", **wrong)
             self.assertEqual((entry.description, '"callers"' in entry.error), (None, True), wrong)
 
+    def test_a_mistake_in_sessions_shares_nothing(self):
+        for given, meant in ("caller", "caller"), (" Caller", "caller"), ("shared", "shared"), (None, None):
+            entry = self.entry(url="http://h", sessions=given)
+            self.assertEqual((entry.description.sessions, entry.warnings), (meant, []))
+        self.assertEqual(self.entry(command="sh", sessions="shared").description.sessions, "shared")
+        self.assertIn('mcp.json:5: "sessions": "caller" needs "url"', self.entry(command="sh", sessions="caller").error)
+        for wrong in ({"sessions": True}, {"sessions": "user"}, {"sessions": ["caller"]}, {"sessions": ""},
+                      {"Sessions": "caller"}, {"session": "caller"}, {"sessionMode": "per-caller"}):
+            entry = self.entry(url="http://h", **wrong)
+            self.assertEqual((entry.description, '"sessions"' in entry.error), (None, True), wrong)
+        self.assertTrue(self.entry(url="http://h", session="of a client", _sessions="caller").description)
+        with self.assertRaisesRegex(Invalid, ':1: "sessions" belongs in the entry'):
+            self.read(json.dumps({"sessions": "caller", "mcpServers": SERVERS}))
+        self.entry(url="http://h", sessions="caller")
+        self.assertIn("mcp/a: by HTTP, with a session for each caller\nmcp/z: by HTTP\n", self.check()[1])
+
     def test_all_forms_of_the_file_give_the_same(self):
         wanted = [Description("a", command=("sh", "é // /* ,]", "1.10"), env={"ON": "true"}, cwd=str(self.folder)),
                   Description("b", url="https://h/mcp", headers=(("X", "y"),))]
