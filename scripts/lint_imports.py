@@ -26,7 +26,7 @@ LAYERS = {
     "caller": "asking job-protocol jobs record-queue selectors",
     "server": "arrivals backlog handlers offers service",
     "agent": "agent",
-    "app": "app json-schema schema tool tool-content tool-progress tool-server typed",
+    "app": "app collections json-schema schema tool tool-content tool-progress tool-server typed",
     "entry points": "index node testing",
 }
 RELATIVE_IMPORT = re.compile(r"""\b(?:from|import|require)[\s(]*['"`](\.[^'"`]*)['"`]""")

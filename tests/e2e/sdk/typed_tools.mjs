@@ -1,6 +1,7 @@
 // Serves tools with the kinds of Zod schema that MCP servers often get wrong, calls them with the official clients at
 // both MCP URLs, and drains. Needs the environment of `sluice dev`.
 import assert from 'node:assert/strict';
+import {Buffer, File} from 'node:buffer';
 import {once} from 'node:events';
 import process from 'node:process';
 import {setTimeout as sleep} from 'node:timers/promises';
@@ -33,7 +34,23 @@ const ECHOES = {
   optional: [z.string().optional(), {}, {}],
 };
 
+const image = new File([Uint8Array.of(255)], 'a.png', {type: 'image/png'});
+// [output, result, types of the content, whether the tool lists an output schema]
+const MEDIA = {
+  blob: [z.instanceof(Blob).refine(({size}) => size > 0).describe('An image'), image, ['image'], false],
+  file: [z.file().optional(), image, ['image'], false],
+  untyped: [z.instanceof(Blob), new Blob(['a']), ['resource'], false],
+  buffer: [z.instanceof(Buffer), Buffer.of(1), ['resource'], false],
+  figure: [z.array(z.string().or(z.instanceof(Blob))), ['title', image], ['text', 'image'], false],
+  any: [z.any(), image, ['image'], true],
+  custom: [z.custom(ArrayBuffer.isView), Uint8Array.of(1), ['resource'], true],
+  list: [z.array(z.unknown()), ['title', image], ['text', 'image'], true],
+};
+
 const app = new App();
+for (const [name, [output, result]] of Object.entries(MEDIA)) {
+  app.serve(`zod/${name}`, {output, tool: true}, () => result);
+}
 for (const [name, [schema]] of Object.entries(ECHOES)) {
   app.serve(`zod/${name}`, {input: schema, output: schema, tool: true, description: 'Echo.'}, (input) => input);
 }
@@ -71,6 +88,10 @@ async function check(client, Transport, path, prefix) {
   for (const [name, [, given, expected = given]] of Object.entries(ECHOES)) {
     assert.deepEqual([listed(name).description, listed(name).outputSchema.type], ['Echo.', 'object']);
     assert.deepEqual([name, (await call(name, given)).structuredContent], [name, expected]);
+  }
+  for (const [name, [, , types, hasSchema]] of Object.entries(MEDIA)) {
+    const {content} = await call(name);
+    assert.deepEqual([name, content.map(({type}) => type), 'outputSchema' in listed(name)], [name, types, hasSchema]);
   }
   const progress = [];
   const {content} = await call('count_up', {n: 2}, {onprogress: ({message}) => progress.push(message)});

@@ -19,6 +19,8 @@ export interface AppOptions {
   lifespan?: () => AsyncIterator<unknown>;
   /** Callers receive 'internal error' for every exception other than a HandlerError, and only the log has its text. */
   maskErrors?: boolean;
+  /** Tells a model how to use the tools. Each MCP server of the app has these instructions. */
+  instructions?: string;
 }
 
 export interface FunctionOptions<In extends Schema = Schema, Out extends Schema = Schema>
@@ -151,7 +153,7 @@ export abstract class BaseApp {
     const capability = `mcp/${tool.server}`;
     if (!this.#servers.has(capability)) {
       this.#checkUnused(capability);
-      this.#servers.set(capability, new ToolServer(tool.server));
+      this.#servers.set(capability, new ToolServer(tool.server, this.#options.instructions));
     }
     this.#servers.get(capability)?.add(tool);
   }

@@ -18,7 +18,7 @@ const KNOWN = {
   'publish/subscribe': ['timeoutMs'],
   'want()': ['timeoutMs', 'group'],
   'enqueue()': ['traceparent', 'tracestate'],
-  'new App()': ['lifespan', 'maskErrors'],
+  'new App()': ['lifespan', 'maskErrors', 'instructions'],
   'App.serve()': ['input', 'output', 'description', 'tool', 'parallel', 'callers'],
   'a tool': ['title', 'annotations', 'inputSchema', 'verbatim'],
 };

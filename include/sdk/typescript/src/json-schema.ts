@@ -9,7 +9,13 @@ interface Convertible {
 }
 
 interface ZodInternals {
-  _zod?: {def: {type: string}; optin?: string; optout?: string};
+  _zod?: {
+    def: {type: string; innerType?: ZodInternals; element?: ZodInternals; out?: ZodInternals; options?: ZodInternals[]};
+    optin?: string;
+    optout?: string;
+    bag?: {Class?: {prototype: unknown}};
+    parent?: ZodInternals;
+  };
 }
 
 /** @internal */
@@ -53,6 +59,29 @@ export function memberNamesOf(schema: Schema & {shape?: object; entries?: object
   } catch {
     return [];
   }
+}
+
+/** @internal Recognizes a Zod schema that names Blobs or bytes as the value, an alternative or an array's items. */
+export function declaresMedia({_zod: internals}: ZodInternals & Partial<Schema>): boolean {
+  if (!internals) return false;
+  const {def: {type, innerType, element, out, options = []}, bag, parent} = internals;
+  const prototype = Object(bag?.Class?.prototype) as object;
+  const classes = [Blob, Uint8Array, ArrayBuffer];
+  const isMedia = classes.some((one) => prototype === one.prototype || prototype instanceof one);
+  const parts = [parent, innerType, element, out, ...options];
+  return type === 'file' || isMedia || parts.some((part) => part && declaresMedia(part));
+}
+
+/** @internal Returns true only if the schema of an object certainly rejects every string as this member. */
+export function rejectsText(root: JsonSchema, name: string): boolean {
+  const rejects = (node: unknown): boolean => {
+    if (!isRecord(node)) return false;
+    const {type, anyOf, oneOf, allOf} = node.$ref === '#' ? root : resolved(node, root);
+    if (type !== undefined) return ![type].flat().includes('string');
+    const branches = anyOf ?? oneOf;
+    return Array.isArray(branches) ? branches.every(rejects) : Array.isArray(allOf) && allOf.some(rejects);
+  };
+  return rejects(Object.hasOwn(propertiesOf(root), name) ? propertiesOf(root)[name] : root.additionalProperties);
 }
 
 const propertiesOf = ({properties = {}}: JsonSchema) => properties as Record<string, JsonSchema>;

@@ -12,7 +12,7 @@ export type Payload = unknown;
 const encoder = new TextEncoder();
 
 // Unlike instanceof, this recognizes objects from another realm, such as those that Node.js gives to a Jest test.
-const hasTag = (value: unknown, tag: string) =>
+export const hasTag = (value: unknown, tag: string) =>
   (value as {[Symbol.toStringTag]?: string} | null)?.[Symbol.toStringTag] === tag;
 
 export const isBinary = (value: unknown) => ArrayBuffer.isView(value) || hasTag(value, 'ArrayBuffer');
@@ -24,31 +24,6 @@ export function jsonOf(value: unknown): string {
   } catch {
     return JSON.stringify(value, (_, field: unknown) => typeof field === 'bigint' ? String(field) : field);
   }
-}
-
-/**
- * JSON.stringify() turns every Set and Map into {}. This makes a Set an array, and a Map an object, or an array of
- * pairs if its keys are objects. Returns the value itself if it contains neither. `onBlob` learns of each Blob.
- */
-export function withoutCollections(value: unknown, onBlob?: (blob: Blob) => void): unknown {
-  if (typeof value !== 'object' || value === null || 'toJSON' in value || isBinary(value)) return value;
-  if (value instanceof Blob) onBlob?.(value);
-  const convert = (inner: unknown) => withoutCollections(inner, onBlob);
-  if (hasTag(value, 'Set')) return Array.from(value as Set<unknown>, convert);
-  if (hasTag(value, 'Map')) {
-    const pairs = Array.from(value as Map<unknown, unknown>, convert) as [PropertyKey, unknown][];
-    return pairs.some(([key]) => typeof key === 'object') ? pairs : Object.fromEntries(pairs);
-  }
-  if (Array.isArray(value)) {
-    const items = value.map(convert);
-    return items.every((item, index) => Object.is(item, value[index])) ? value : items;
-  }
-  let copy: Record<string, unknown> | undefined;
-  for (const [key, member] of value instanceof Message ? [] : Object.entries(value)) {
-    const converted = convert(member);
-    if (!Object.is(converted, member)) (copy ??= {...value})[key] = converted;
-  }
-  return copy ?? value;
 }
 
 export function bytesOf(payload: Payload): Uint8Array {

@@ -2,7 +2,7 @@
 
 export type JsonSchema = Record<string, unknown>;
 
-interface Issue {
+export interface Issue {
   readonly message: string;
   readonly path?: readonly (PropertyKey | {readonly key: PropertyKey})[] | undefined;
 }
@@ -24,7 +24,9 @@ interface ZodSchema extends Schema {
 }
 
 const MAX_ISSUES = 20;
-const keysOf = ({path = []}: Issue) => Array.from(path, (step) => typeof step === 'object' ? step.key : step);
+
+/** @internal */
+export const keysOf = ({path = []}: Issue) => Array.from(path, (step) => typeof step === 'object' ? step.key : step);
 
 /** @internal */
 export const isSchema = (value: unknown) => typeof (value as Schema | null)?.['~standard']?.validate === 'function';

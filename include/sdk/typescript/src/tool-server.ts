@@ -43,7 +43,7 @@ export class ToolServer {
   readonly #tools = new Map<unknown, Tool>();
   #digest: string | undefined;
 
-  constructor(readonly name: string) {}
+  constructor(readonly name: string, readonly instructions: string | undefined) {}
 
   add(tool: Tool): void {
     const other = this.#tools.get(tool.name);
@@ -76,6 +76,7 @@ export class ToolServer {
     switch (method) {
       case 'server/discover':
         return success(id, {supportedVersions: [REVISION], capabilities: {tools: {}}, ...UNCACHED,
+          instructions: this.instructions,
           _meta: {'io.modelcontextprotocol/serverInfo': {name: this.name, version: '0'}}});
       case 'tools/list':
         return success(id, this.#list(recordOf(recordOf(params)._meta)['sluice/digest']));

@@ -2,10 +2,10 @@
 import {Input} from './call.js';
 import {SluiceError, textOf} from './error.js';
 import {MOST_PAYLOAD} from './frames.js';
-import {asObjectSchema, objectSchemaOf, type ObjectSchema} from './json-schema.js';
+import {asObjectSchema, declaresMedia, objectSchemaOf, rejectsText, type ObjectSchema} from './json-schema.js';
 import {Message} from './message.js';
 import {bytesOf, isBinary, jsonOf, partsOf} from './payload.js';
-import type {JsonSchema} from './schema.js';
+import {keysOf, type Issue, type JsonSchema} from './schema.js';
 import {ToolResult, binaryBlock, isResult, mediaIn, textBlock} from './tool-content.js';
 import type {Progress} from './tool-progress.js';
 import type {TypedFunction} from './typed.js';
@@ -53,6 +53,7 @@ export class Tool {
   readonly definition: object;
   readonly #input: ObjectSchema;
   readonly #output: ObjectSchema | undefined;
+  readonly #listsOutput: boolean;
   #hasWarned = false;
 
   constructor(readonly capability: string, readonly typed: TypedFunction, description: string | undefined,
@@ -66,22 +67,29 @@ export class Tool {
     this.name = rest.join('_') || server;
     this.#input = verbatim ? verbatimSchemaOf(capability, inputSchema) : inputSchemaOf(capability, typed, inputSchema);
     this.#output = outputSchemaOf(typed);
+    this.#listsOutput = !!this.#output && !declaresMedia(typed.output ?? {});
     this.definition = {name: this.name, title, description: description ?? this.#input.json.description, annotations,
-      inputSchema: this.#input.json, outputSchema: this.#output?.json, _meta: {'sluice/function': capability}};
+      inputSchema: this.#input.json, outputSchema: this.#listsOutput ? this.#output?.json : undefined,
+      _meta: {'sluice/function': capability}};
   }
 
   /** Returns the MCP result. */
   async call(given: Record<string, unknown>, message: Input, progress: Progress): Promise<object> {
-    const result = await this.typed.call(this.#input.isWrapped ? given.input : given, message);
+    const repair = (issues: readonly Issue[]) => this.#withoutJsonText(given, issues);
+    const result = await this.typed.call(this.#inputIn(given), message, repair);
     const media = mediaIn(result);
-    if (media && !(this.#output && Array.isArray(result))) {
-      return {content: await Promise.all(media.map(async (item) => typeof item === 'string' ? textBlock(item) :
-        binaryBlock(new Uint8Array(await item.arrayBuffer()), this.capability, item.type)))};
+    if (media) {
+      const content = await Promise.all(media.map(async (item) => typeof item === 'string' ? textBlock(item) :
+        binaryBlock(new Uint8Array(await item.arrayBuffer()), this.capability, item.type)));
+      return this.#mediaResult(content, result);
     }
     if (result instanceof ToolResult && !this.#output) return result;
     const stream = partsOf(result);
     if (!stream) return this.#resultOf(result);
-    if (this.#output) throw new TypeError('a streaming tool with an output schema must be a generator function');
+    if (this.#output && !(result instanceof Blob)) {
+      throw new TypeError('a streaming tool with an output schema must be a generator function, and a Blob must ' +
+        'match the schema as a whole');
+    }
     const items: unknown[] = [];
     let size = 0;
     for await (const item of stream) {
@@ -96,10 +104,32 @@ export class Tool {
     return this.#resultOf(await joined(items));
   }
 
+  #inputIn(given: Record<string, unknown>): unknown {
+    return this.#input.isWrapped ? given.input : given;
+  }
+
+  /** Some MCP hosts send a list or an object as a string that contains its JSON. */
+  #withoutJsonText(given: Record<string, unknown>, issues: readonly Issue[]): {value: unknown} | undefined {
+    const blamed = new Set(Array.from(issues, (issue) => this.#input.isWrapped ? 'input' : keysOf(issue)[0]));
+    const parsed = Object.entries(given).flatMap(([name, text]) => {
+      // An issue without a path, such as that of a union, may concern any member.
+      const isInvalid = blamed.has(name) || blamed.has(undefined);
+      const value = typeof text === 'string' && isInvalid && rejectsText(this.#input.json, name) && jsonIn(text);
+      return typeof value === 'object' ? [[name, value] as const] : [];
+    });
+    return parsed.length > 0 ? {value: this.#inputIn({...given, ...Object.fromEntries(parsed)})} : undefined;
+  }
+
+  /** A listed schema requires structured content. If it accepts media, as z.any() does, it also accepts {}. */
+  #mediaResult(content: object[], value: unknown): object {
+    const result = Array.isArray(value) ? value : {};
+    return {content, structuredContent: this.#listsOutput ? {result} : undefined};
+  }
+
   #resultOf(value: unknown): object {
     const wrapped = this.#output?.isWrapped ? {} : undefined;
     if (value === undefined) return {content: [], structuredContent: wrapped};
-    if (isBinary(value)) return {content: [binaryBlock(bytesOf(value), this.capability)], structuredContent: wrapped};
+    if (isBinary(value)) return this.#mediaResult([binaryBlock(bytesOf(value), this.capability)], value);
     const result = value instanceof Message ? value.text : value;
     if (typeof result === 'string') return {content: [textBlock(result)], structuredContent: wrapped && {result}};
     if (!this.#hasWarned && !this.typed.output && isResult(result) && result.content.length > 0) {
@@ -108,6 +138,14 @@ export class Tool {
     }
     const text = jsonOf(result);
     return {content: [textBlock(text)], structuredContent: wrapped || !text.startsWith('{') ? {result} : result};
+  }
+}
+
+function jsonIn(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
   }
 }
 

@@ -1,6 +1,6 @@
 // Typed services with Zod. tests/e2e/sdk/typed_tools.mjs tests their tools with the official MCP clients.
 import assert from 'node:assert/strict';
-import {App, HandlerError} from 'sluice-agent';
+import {App, HandlerError, ToolResult} from 'sluice-agent';
 import {handle, message} from 'sluice-agent/testing';
 import {z} from 'zod';
 import {z as z3} from 'zod/v3';
@@ -66,6 +66,62 @@ it("each streamed item is validated, and an invalid one is not the caller's faul
   });
   assert.deepEqual([reply.text, reply.code], ['{"n":1}', 0]);
   assert.match(reply.error, /output schema: n: /);
+});
+
+it('a collection with a back reference is sent as {}', async (t) => {
+  const warn = t.mock.method(console, 'warn', () => undefined);
+  const holding = (make) => {
+    const order = {id: 7};
+    return Object.assign(order, {lines: make(order)});
+  };
+  const itself = new Set();
+  const clique = Array.from({length: 100}, () => ({}));
+  for (const node of clique) node.others = new Set(clique.filter((other) => other !== node).reverse());
+  const shared = new Set([1]);
+  for (const [result, declared, undeclared = declared] of [
+    [holding((order) => new Map([['tea', {order}]])), '{"id":7,"lines":{}}'],
+    [holding((order) => new Map([[order, 1]])), '{"id":7,"lines":{}}'],
+    [holding((order) => [new Set([[order]])]), '{"id":7,"lines":[{}]}'],
+    [holding((order) => new Set([1, new Set([order])])), '{"id":7,"lines":[1,{}]}', '{"id":7,"lines":{}}'],
+    [new Set([holding((order) => order)]), '{}'],
+    [itself.add(itself), '{}'],
+    [clique[0], JSON.stringify({others: Array(99).fill({others: {}})}), '{"others":{}}'],
+    [[shared, shared], '[[1],[1]]', '[{},{}]'],
+  ]) {
+    assert.equal((await run({output: z.any()}, '', () => result)).text, declared);
+    assert.equal((await run({}, '', () => result)).text, undeclared);
+  }
+  assert.match(warn.mock.calls[0].arguments.join(), /circular reference/);
+  assert.match((await run({}, '', () => holding((order) => [order]))).error, /circular structure/);
+});
+
+it('a getter in a result runs once', async () => {
+  for (const output of [undefined, z.any(), z.array(z.object({inner: z.object({runs: z.int()})}))]) {
+    let runs = 0;
+    const inner = {get runs() {
+      return ++runs;
+    }};
+    assert.deepEqual([(await run({output}, '', () => [{inner}])).text, runs], ['[{"inner":{"runs":1}}]', 1]);
+  }
+});
+
+it('a ToolResult with a getter remains one', async () => {
+  const block = {type: 'text', get text() {
+    return 'a';
+  }};
+  const handler = new App().serve('a', {}, () => new ToolResult({content: [block]}));
+  assert.ok(await handler({wantsReply: true}) instanceof ToolResult);
+});
+
+it('an output schema describes a Blob or its chunks', async (t) => {
+  t.mock.method(console, 'warn', () => undefined);
+  const blob = () => new Blob(['ab']);
+  for (const output of [z.instanceof(Blob), z.instanceof(Uint8Array), z.any()]) {
+    assert.equal((await run({output}, '', blob)).text, 'ab');
+  }
+  const upper = z.any().transform((chunk) => new TextDecoder().decode(chunk).toUpperCase());
+  assert.equal((await run({output: upper}, '', blob)).text, 'AB');
+  assert.match((await run({output: z.instanceof(Blob).refine(({size}) => size < 2)}, '', blob)).error, /output schema/);
 });
 
 it('mistakes in a declaration are reported immediately', () => {

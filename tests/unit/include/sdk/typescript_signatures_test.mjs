@@ -9,9 +9,11 @@ import {Kind} from './node_modules/sluice-agent/dist/frames.js';
 import {it, open, text} from './typescript_peer.mjs';
 
 const User = z.object({name: z.string()});
+const Ids = z.array(z.int());
 const NAMES = {z, User, Team: z.object({users: z.array(User)}), Selection: z.object({owner: z.string().default('all')}),
   Level: z.object({units: z.int().min(0).default(0)}), Sets: z.map(z.string(), z.set(z.int())),
-  stored: {name: 'a', hash: 'h'}};
+  Split: z.object({ids: Ids, words: z.preprocess((words) => words.split?.(' ') ?? words, z.array(z.string()))}),
+  Ids, stored: {name: 'a', hash: 'h'}};
 
 function* rows() {
   let declaration;
