@@ -45,6 +45,12 @@ is "the command asks the agent in Python" "$(eval "$(line_of services/python.md 
 is "and so does Python" "$(python3 ask.py)" Bonjour
 start shout python3 shout.py
 is "also without asyncio" "$(sluice ask @shout --data 'Good morning' --wait 60)" BONJOUR
+start llm python3 -m sluice run llm:app
+wait_for sluice agent resolve llm/chat/completions
+is "a request like that of an OpenAI client receives events" \
+  "$(curl -sSH "Authorization: Bearer $SLUICE_PASS" --json '{"messages": [], "stream": true}' \
+    "$SLUICE_URL/any/llm/chat/completions" | sed -n 's/^data: {/{/p' | jq -j '.choices[0].delta.content')" 'Hello there'
+stop llm
 
 ln -s "$modules"/{zod,@modelcontextprotocol} node_modules
 start shop node shop.mjs

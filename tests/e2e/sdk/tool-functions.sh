@@ -45,6 +45,7 @@ progress_of() {
     jq -r 'if .result then "end" else .params | "\(.progress + 0)/\(.total + 0):\(.message)" end' | xargs
 }
 echoed() { call echo '"arguments":{"value":'"$1}" | jq -cS '.result | del(.resultType)'; }
+rpc() { post "/mcp/$app" '{"jsonrpc":"2.0","id":1,"method":"'"$1"'","params":{'"${2:-}}}"; }
 figures='.service | "\(.total.calls) \(.total.failed) \(.total.errors) \(.health)"'
 
 for app in py ts; do
@@ -59,6 +60,11 @@ for app in py ts; do
   is "or reach a function that is not a tool" "$(text_of internal)" -32602
   check "the function's callers apply" grep 'does not accept' <<<"$(text_of private)"
   is "and admit a listed service" "$(pass=$(make_pass admin --tool $app/private) text_of private)" secret
+  is "a client receives the instructions" \
+    "$(rpc initialize '"protocolVersion":"2025-11-25"' | query .result.instructions)" 'Add before you pay.'
+  is "and a tool's title and annotations" \
+    "$(rpc tools/list | jq -c '.result.tools[] | select(.name == "find") | [.title, .annotations]')" \
+    '["Find",{"readOnlyHint":true}]'
   is "a tenant that may call only the server has its tools" \
     "$(pass=$(ask pass create e2e/test/guest --tenant 2) answers pages)" ab
 

@@ -5,7 +5,7 @@ import {setTimeout as sleep} from 'node:timers/promises';
 import {App, HandlerError, ToolResult, connect, reportProgress} from 'sluice-agent';
 import {z} from 'zod';
 
-const app = new App();
+const app = new App({instructions: 'Add before you pay.'});
 const {REPLICA} = process.env;
 const tool = true;
 app.serve('ts/cart/add', {tool}, () => REPLICA);
@@ -14,7 +14,8 @@ app.serve('ts/single', {tool, parallel: 1, input: z.object({hold: z.boolean().op
   while (hold && existsSync('held')) await sleep(50);
   return REPLICA;
 });
-app.serve('ts/find', {tool}, () => Promise.reject(new HandlerError(404, 'not sold here')));
+app.serve('ts/find', {tool: {title: 'Find', annotations: {readOnlyHint: true}}},
+  () => Promise.reject(new HandlerError(404, 'not sold here')));
 app.serve('ts/crash', {tool}, () => Promise.reject(new Error('a bug')));
 app.serve('ts/private', {tool, callers: ['e2e/test/admin']}, () => 'secret');
 app.serve('ts/internal', {}, () => 'secret');

@@ -6,7 +6,7 @@ import time
 
 import sluice
 
-app = sluice.App()
+app = sluice.App(instructions="Add before you pay.")
 REPLICA = os.environ["REPLICA"]
 
 
@@ -24,7 +24,7 @@ def single(*, hold: bool = False) -> str:
     return REPLICA
 
 
-@app.serve("py/find", tool=True)
+@app.serve("py/find", tool=True, title="Find", annotations={"readOnlyHint": True})
 def find() -> str:
     raise sluice.HandlerError(404, "not sold here")
 

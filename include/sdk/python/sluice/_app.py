@@ -16,6 +16,7 @@ from ._handler_table import Handler
 from ._message import Error
 from ._service import Declaration, Service
 from ._signature import innermost
+from ._tool_description import described
 from ._tools import ToolServer, tool_names
 
 _Function = TypeVar("_Function", bound=Callable[..., Any])
@@ -32,21 +33,25 @@ class App:
 
     `lifespan(app)` is an async context manager or generator. It is entered before the app connects, and left after
     the last call has ended. With `mask_errors`, callers receive "internal error" for every exception other than a
-    HandlerError, and only the log has its text.
+    HandlerError, and only the log has its text. `instructions` tell a model how to use the tools, and each MCP server
+    of the app has them.
 
     `file` and `options` are those of Agent. Creating an App does not connect to a router."""
 
     def __init__(self, file: str | os.PathLike[str] | None = None, *, lifespan: _Lifespan | None = None,
-                 mask_errors: bool = False, **options: Any) -> None:
+                 mask_errors: bool = False, instructions: str | None = None, **options: Any) -> None:
         if lifespan is not None and (not callable(lifespan) or inspect.iscoroutinefunction(lifespan)
                                      or inspect.isgeneratorfunction(inspect.unwrap(lifespan))):
             raise TypeError("'lifespan' must be an async function that takes the app and yields once")
+        if instructions is not None and not isinstance(instructions, str):
+            raise TypeError("'instructions' must be a string")
         self.file = file
         self.options = options
         self._lifespan: Any = lifespan
         if inspect.isasyncgenfunction(lifespan):
             self._lifespan = contextlib.asynccontextmanager(lifespan)
         self._masks_errors = mask_errors
+        self._instructions = instructions
         self._cleanup: contextlib.AsyncExitStack | None = None  # It is set while the app starts, runs or stops.
         self._declared: dict[str, Declaration] = {}
         self._agent: Agent | None = None
@@ -67,14 +72,17 @@ class App:
         return [*self._declared, *sorted(servers)]
 
     def serve(self, capability: str, parallel: int = 100, *, tool: bool = False,
-              callers: Collection[str] | None = None,
-              input_schema: dict[str, Any] | None = None) -> Callable[[_Function], _Function]:
+              callers: Collection[str] | None = None, input_schema: dict[str, Any] | None = None,
+              title: str | None = None, description: str | None = None,
+              annotations: object = None) -> Callable[[_Function], _Function]:
         """Declares the function of a capability, and returns it unchanged.
 
         A single parameter receives the whole payload, and several receive the members of a JSON object. Invalid input
         fails with code 400. A parameter of the type Message receives the message. Plain functions run in threads, and
         generators stream their items. With `tool`, "orders/price" is also the tool "price" of the MCP server "orders".
-        It lists `input_schema` unchanged, if that is given. Calls are still validated by the annotations.
+        It lists `input_schema` unchanged, if that is given. Calls are still validated by the parameters' types.
+        Clients show `title` to people, and `description` replaces the docstring. `annotations` are MCP's hints, such as
+        {"readOnlyHint": True}, as a dictionary or a Pydantic model.
         `parallel` and `callers` are those of Agent.serve(), and also apply to tool calls."""
         if not isinstance(capability, str) or callable(parallel):
             raise TypeError('write @app.serve("CAPABILITY") above the function')
@@ -82,9 +90,7 @@ class App:
             raise ValueError("'parallel' must be a positive integer")
         if tool:
             tool_names(capability)
-        if input_schema is not None and not (tool and isinstance(input_schema, dict)
-                                             and input_schema.get("type") == "object"):
-            raise ValueError("'input_schema' needs tool=True, and must be a JSON Schema whose type is 'object'")
+        listed = described(tool, title, description, annotations, input_schema)
         allowed = checked_callers(callers)
         frame = sys._getframe(1)
         scope = {} if frame.f_locals is frame.f_globals else dict(frame.f_locals)
@@ -96,7 +102,7 @@ class App:
             if capability in self._declared:
                 raise ValueError(f"the app already has a function for '{capability}'")
             self._declared[capability] = Declaration(capability, function, parallel, allowed, tool, scope, revision,
-                                                     input_schema)
+                                                     listed)
             return function
         return declare
 
@@ -112,7 +118,7 @@ class App:
                     name, tool = tool_names(capability)
                     if f"mcp/{name}" in self._declared:
                         raise ValueError(f"the app already has a function for 'mcp/{name}'")
-                    servers.setdefault(name, ToolServer(name, agent._handlers)).add(tool, service)
+                    servers.setdefault(name, ToolServer(name, self._instructions, agent._handlers)).add(tool, service)
             except Exception as error:  # Evaluating an annotation can raise any exception.
                 function = innermost(declared.function).__name__
                 raise Error(f"cannot serve '{capability}' with {function}(): {error}") from error

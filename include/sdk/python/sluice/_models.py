@@ -4,9 +4,11 @@ Both major versions are supported, because Debian 12 has Pydantic 1 and Debian 1
 
 from __future__ import annotations
 
+import dataclasses
 import importlib
 import json
 import types
+from collections.abc import Collection
 from typing import Annotated, Any, Optional, Union
 
 from ._json import to_json
@@ -21,6 +23,10 @@ _SCALARS = frozenset({str, int, float, bool, type(None)})
 class Invalid(ValueError):
     """A value does not match its annotation. The text names the fields, but does not quote their values."""
 
+    def __init__(self, text: str, members: Collection[object] = ()) -> None:
+        super().__init__(text)
+        self.members = members  # These members of the outermost object are invalid.
+
 
 class PydanticMissing(TypeError):
     """An annotation cannot be used without Pydantic."""
@@ -33,18 +39,16 @@ def _pydantic() -> Any:
         raise PydanticMissing("typed arguments and tools need Pydantic: run 'pip install pydantic'") from None
 
 
-def _is_version_1() -> bool:
+def is_version_1() -> bool:
     return str(_pydantic().VERSION).startswith("1.")
 
 
 def _invalid(error: Any) -> Invalid:
-    found, lines = error.errors(), []
-    for one in found[:_MAX_ERRORS]:
-        path = ".".join(str(step) for step in one["loc"] if step != "__root__")
-        lines.append(f"{path}: {one['msg']}" if path else one["msg"])
+    found = [([step for step in one["loc"] if step != "__root__"], one["msg"]) for one in error.errors()]
+    lines = [f"{'.'.join(map(str, path))}: {text}" if path else text for path, text in found[:_MAX_ERRORS]]
     if len(found) > _MAX_ERRORS:
         lines.append(f"and {len(found) - _MAX_ERRORS} more errors")
-    return Invalid("; ".join(lines))
+    return Invalid("; ".join(lines), {path[0] for path, _ in found if path})
 
 
 def parse_json(data: bytes) -> Any:
@@ -71,7 +75,7 @@ def has_given_fields(value: Any) -> bool:
 
 def _annotation_1(field: Any) -> Any:
     """Pydantic 1 resolves forward references only in the tree of a field, so the annotation is rebuilt from that."""
-    shapes = _pydantic().fields if _is_version_1() else importlib.import_module("pydantic.v1.fields")
+    shapes = _pydantic().fields if is_version_1() else importlib.import_module("pydantic.v1.fields")
     parts = tuple(map(_annotation_1, field.sub_fields or ()))
     annotation: Any
     if field.shape == shapes.SHAPE_SINGLETON:
@@ -87,6 +91,14 @@ def _annotation_1(field: Any) -> Any:
 
 def is_excluded(field: Any) -> bool:
     return getattr(field, "field_info", field).exclude is True
+
+
+def sent_names(kind: Any) -> list[str]:
+    """Returns the fields that are encoded for a model or a dataclass."""
+    if not is_model(kind):
+        return [field.name for field in dataclasses.fields(kind)]
+    return [*(name for name, field in model_fields(kind).items() if not is_excluded(field)),
+            *getattr(kind, "model_computed_fields", ())]
 
 
 def field_annotations(model: Any) -> dict[str, Any]:
@@ -187,7 +199,7 @@ Adapter = Union[_Adapter1, _Adapter2]
 
 
 def adapter_for(annotation: Any) -> Adapter:
-    return _Adapter1(annotation) if _is_version_1() else _Adapter2(annotation)
+    return _Adapter1(annotation) if is_version_1() else _Adapter2(annotation)
 
 
 def model_of(fields: Fields) -> Any:
@@ -195,7 +207,7 @@ def model_of(fields: Fields) -> Any:
     model cannot have attributes such as 'json' or '_id'."""
     names = {f"argument_{index}": name for index, name in enumerate(fields)}
     settings = {"alias_generator": lambda name: names.get(name, name)}
-    config = type("Config", (), settings) if _is_version_1() else settings
+    config = type("Config", (), settings) if is_version_1() else settings
     return _pydantic().create_model("Arguments", __config__=config, **dict(zip(names, fields.values())))
 
 

@@ -13,7 +13,7 @@ from ._blocking import ThreadedCall
 from ._callers import Callers
 from ._handlers import Handlers
 from ._message import HandlerError, Message, failure_of, has_parts, parts_of
-from ._models import Invalid, Schema
+from ._models import Invalid
 from ._options import handling
 from ._signature import Arguments, Result, Warnings, innermost, signature_of
 from ._threads import Threads
@@ -34,7 +34,7 @@ class Declaration:
     is_tool: bool
     scope: dict[str, Any]
     revision: int  # Stacked decorators share it; see Handler.
-    input_schema: Schema | None
+    listed: dict[str, Any]  # These members of the tool's definition replace those that the function implies.
 
 
 def _converted(items: Any, convert: Callable[[Any], Any]) -> Iterator[Any]:

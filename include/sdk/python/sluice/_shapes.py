@@ -14,21 +14,21 @@ import functools
 import json
 import math
 import sys
-import threading
-import types
 import typing
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from ._models import Adapter, PydanticMissing, adapter_for, field_annotations, is_excluded, is_model, model_fields
+from ._models import Adapter, PydanticMissing, adapter_for, is_excluded, is_model, model_fields, sent_names
+from ._walk import Walk
+
+if typing.TYPE_CHECKING:
+    from ._result_filter import Shapes
 
 _NONE: type = type(None)
-_COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
-_UNIONS = (typing.Union, getattr(types, "UnionType", typing.Union))
+_MISSING = object()
+COLLECTIONS = (list, tuple, set, frozenset, collections.deque)
 _JSON_TYPES: dict[Any, tuple[type, ...]] = {str: (str,), int: (int,), float: (float, int), bool: (bool,),
                                             _NONE: (_NONE,)}
-# With this metadata, the program itself decides what is sent.
-_CUSTOM = {"SerializeAsAny", "PlainSerializer", "WrapSerializer"}
 
 
 class Shape:
@@ -52,28 +52,41 @@ class Shape:
         """Counts the declared fields in a value. If no member of a union fits, it chooses the one with the most."""
         return -1
 
-    def fit(self, value: Any) -> Any:
+    def fit(self, value: Any, walk: Walk) -> Any:
         """Returns the value itself if nothing must change."""
         return value
+
+    def fit_whole(self, value: Any, walk: Walk) -> Any:
+        """Also does the steps that fit() postpones."""
+        fitted = self.fit(value, walk)
+        walk.finish()
+        return fitted
 
     @functools.cached_property
     def _adapter(self) -> Adapter:
         return adapter_for(self._annotation)
 
-    def _converted(self, value: Any) -> Any:
+    def _report(self, value: Any, walk: Walk) -> None:
+        walk.must_repeat = True
+        self._shapes.warn(self._where, f"returned a value that does not match the annotation of {self._where}; its "
+                                       f"type is {type(value).__name__}")
+
+    def _converted(self, value: Any, walk: Walk) -> Any:
         """Converts a value of another type, such as a dictionary in the place of a model, or else reports it."""
+        if walk.is_survey:
+            return value
         with contextlib.suppress(Exception):  # A validator can raise any exception.
             converted = self._adapter.validate(value)
-            return self.fit(converted) if self.distance(converted) < math.inf else converted
-        self._shapes.report(self._where, value)
-        return self._stripped(value)
+            return self.fit(converted, walk) if self.distance(converted) < math.inf else converted
+        self._report(value, walk)
+        return self._stripped(value, walk)
 
-    def _stripped(self, value: Any) -> Any:
+    def _stripped(self, value: Any, walk: Walk) -> Any:
         """Removes the undeclared fields from a value that cannot be converted."""
         return value
 
 
-class _Leaf(Shape):
+class LeafShape(Shape):
     def _prepare(self) -> None:
         is_class = isinstance(self._annotation, type) and not getattr(self._annotation, "_is_protocol", False)
         self._types = _JSON_TYPES.get(self._annotation, (self._annotation,)) if is_class else ()
@@ -91,13 +104,13 @@ class _Leaf(Shape):
             return math.inf
         return sys.maxsize
 
-    def fit(self, value: Any) -> Any:
-        if self.distance(value) == math.inf:
-            self._shapes.report(self._where, value)
+    def fit(self, value: Any, walk: Walk) -> Any:
+        if not walk.is_survey and self.distance(value) == math.inf:
+            self._report(value, walk)
         return value
 
 
-class _Union(Shape):
+class UnionShape(Shape):
     def _prepare(self) -> None:
         self.exact = frozenset().union(*(part.exact for part in self._parts))
         self._others = [part for part in self._parts if part._class is not _NONE]
@@ -105,22 +118,22 @@ class _Union(Shape):
     def distance(self, value: Any) -> float:
         return min(part.distance(value) for part in self._parts)
 
-    def fit(self, value: Any) -> Any:
+    def fit(self, value: Any, walk: Walk) -> Any:
         if type(value) in self.exact:
             return value
         if len(self._others) == 1:
-            return self._others[0].fit(value)
+            return self._others[0].fit(value, walk)
         distance, index = min((part.distance(value), index) for index, part in enumerate(self._parts))
-        return self._parts[index].fit(value) if distance < math.inf else self._converted(value)
+        return self._parts[index].fit(value, walk) if distance < math.inf else self._converted(value, walk)
 
     def overlap(self, value: Any) -> float:
         return max(part.overlap(value) for part in self._parts)
 
-    def _stripped(self, value: Any) -> Any:
-        return max(self._others, key=lambda part: part.overlap(value)).fit(value)
+    def _stripped(self, value: Any, walk: Walk) -> Any:
+        return max(self._others, key=lambda part: part.overlap(value)).fit(value, walk)
 
 
-class _Items(Shape):
+class ItemsShape(Shape):
     """A collection whose items all have one shape, or a tuple with a shape for each item."""
 
     exact = frozenset()
@@ -129,36 +142,36 @@ class _Items(Shape):
         return zip(self._parts * len(value) if len(self._parts) == 1 else self._parts, value)
 
     def _holds(self, value: Any) -> bool:
-        return isinstance(value, _COLLECTIONS) and len(self._parts) in (1, len(value))
+        return isinstance(value, COLLECTIONS) and len(self._parts) in (1, len(value))
 
     def distance(self, value: Any) -> float:
         return sum(part.distance(item) for part, item in self._pairs(value)) if self._holds(value) else math.inf
 
-    def fit(self, value: Any) -> Any:
+    def fit(self, value: Any, walk: Walk) -> Any:
         if not self._holds(value):
             if isinstance(value, Iterator):
-                return (self._parts[0].fit(item) for item in value)
-            return self._converted(value)
+                return (self._parts[0].fit_whole(item, Walk()) for item in value)
+            return self._converted(value, walk)
         if len(self._parts) == 1 and self._parts[0].exact.issuperset(map(type, value)):
             return value
-        items = [part.fit(item) for part, item in self._pairs(value)]
+        items = [part.fit(item, walk) for part, item in self._pairs(value)]
         if all(new is old for new, old in zip(items, value)):
             return value
         if not self._shapes.omits_subclass_fields:  # Dataclasses may have become dictionaries, which no set can hold.
             return items
-        return next(kind for kind in _COLLECTIONS if isinstance(value, kind))(items)
+        return next(kind for kind in COLLECTIONS if isinstance(value, kind))(items)
 
     def overlap(self, value: Any) -> float:
-        items = value if isinstance(value, _COLLECTIONS) else [value]
+        items = value if isinstance(value, COLLECTIONS) else [value]
         return max((part.overlap(item) for part in self._parts for item in items), default=-1)
 
-    def _stripped(self, value: Any) -> Any:
-        if isinstance(value, _COLLECTIONS):
-            return [self._stripped(item) for item in value]
-        return max(self._parts, key=lambda part: part.overlap(value)).fit(value)
+    def _stripped(self, value: Any, walk: Walk) -> Any:
+        if isinstance(value, COLLECTIONS):
+            return walk.once(value, self, value, lambda: [self._stripped(item, walk) for item in value])
+        return max(self._parts, key=lambda part: part.overlap(value)).fit(value, walk)
 
 
-class _Values(Shape):
+class ValuesShape(Shape):
     """A mapping whose values all have one shape."""
 
     exact = frozenset()
@@ -166,25 +179,28 @@ class _Values(Shape):
     def distance(self, value: Any) -> float:
         return sum(map(self._parts[0].distance, value.values())) if isinstance(value, Mapping) else math.inf
 
-    def fit(self, value: Any) -> Any:
+    def fit(self, value: Any, walk: Walk) -> Any:
         if not isinstance(value, Mapping):
-            return self._converted(value)
+            return self._converted(value, walk)
         part, = self._parts
         changes = {key: new for key, old in value.items()
-                   if type(old) not in part.exact and (new := part.fit(old)) is not old}
+                   if type(old) not in part.exact and (new := part.fit(old, walk)) is not old}
         return {**value, **changes} if changes else value
 
     def overlap(self, value: Any) -> float:
         return max(map(self._parts[0].overlap, value.values() if isinstance(value, Mapping) else [value]), default=-1)
 
-    def _stripped(self, value: Any) -> Any:
-        return self._parts[0].fit(value)
+    def _stripped(self, value: Any, walk: Walk) -> Any:
+        return self._parts[0].fit(value, walk)
 
 
-class _Record(Shape):
+class RecordShape(Shape):
     """A class with named fields."""
 
     exact = frozenset()
+
+    def _prepare(self) -> None:
+        self._subclasses: set[tuple[str, str]] = set()  # Holding the classes would keep temporary ones alive.
 
     @functools.cached_property
     def _fields(self) -> dict[str, Shape]:
@@ -195,13 +211,41 @@ class _Record(Shape):
         ancestors = type(value).__mro__
         return ancestors.index(self._class) if self._class in ancestors else math.inf
 
-    def _changes(self, members: Mapping[str, Any]) -> dict[str, Any]:
-        changes = {}
-        for name, shape in self._fields.items():
-            old = members.get(name)
-            if type(old) not in shape.exact and name in members and (new := shape.fit(old)) is not old:
-                changes[name] = new
-        return changes
+    def _changes(self, value: Any, members: Mapping[str, Any], fields: dict[str, Shape], walk: Walk) -> dict[str, Any]:
+        """Returns the members that must be replaced. A back reference stays as it is."""
+        return walk.once(value, fields, {}, lambda: {
+            name: new for name, shape in fields.items()
+            if name in members and type(old := members[name]) not in shape.exact
+            and (new := shape.fit(old, walk)) is not old})
+
+    def _with_fitted(self, value: Any, members: Mapping[str, Any], fields: dict[str, Shape], walk: Walk,
+                     trimmed: Any = None) -> Any:
+        """Fits the members of a value. `trimmed` is a copy without undeclared fields, which then replaces the value."""
+        for name, shape in fields.items():
+            if type(members.get(name)) not in shape.exact:
+                break
+        else:
+            return value if trimmed is None else trimmed
+        changes = None if walk.is_deep else self._changes(value, members, fields, walk)
+        if trimmed is None and changes == {}:
+            return value
+        fitted = self._copy(value, members) if trimmed is None else trimmed
+        if changes is None:
+            walk.postpone(lambda: _assign(fitted, self._changes(value, members, fields, walk)))
+        else:
+            _assign(fitted, changes)
+        return fitted
+
+    def _copy(self, value: Any, members: Mapping[str, Any]) -> Any:
+        return copy.copy(value)
+
+    def _note_subclass(self, kind: type) -> None:
+        if (key := (kind.__module__, kind.__qualname__)) not in self._subclasses:
+            self._subclasses.add(key)
+            if lost := [name for name in sent_names(kind) if name not in sent_names(self._class)]:
+                self._shapes.warn(f"subclass {key}",
+                                  f"omits the fields {lost} of {kind.__name__}, because {self._where} is declared as "
+                                  f"{self._class.__name__}; to send them, name the subclass in the annotation")
 
     @functools.cached_property
     def _sent(self) -> dict[str, Shape]:
@@ -214,153 +258,97 @@ class _Record(Shape):
     def overlap(self, value: Any) -> float:
         return len(self._sent.keys() & (_members_of(value) or {}).keys())
 
-    def _stripped(self, value: Any) -> Any:
+    def _stripped(self, value: Any, walk: Walk) -> Any:
         if (members := _members_of(value)) is not None:
-            return {name: self._sent[name].fit(one) for name, one in members.items() if name in self._sent}
-        return [self.fit(item) for item in value] if isinstance(value, _COLLECTIONS) else value
+            declared = {name: one for name, one in members.items() if name in self._sent}
+            return self._with_fitted(value, members, self._sent, walk, declared)
+        if isinstance(value, COLLECTIONS):
+            return walk.once(value, self, value, lambda: [self.fit(item, walk) for item in value])
+        return value
 
 
-class _Model(_Record):
-    def fit(self, value: Any) -> Any:
-        if type(value) is not self._class and not isinstance(value, self._class):
-            return self._converted(value)
-        members = value.__dict__
-        changes = self._changes(members)
-        if type(value) is not self._class and not hasattr(self._class, "model_dump"):
-            has_extras = self._class.__config__.extra == "allow"
-            members = {name: one for name, one in members.items()
-                       if name in self._fields or has_extras and name not in value.__fields__}
-        elif type(value) is not self._class and not self._shapes.omits_subclass_fields:
-            value = copy.copy(value)
-            object.__setattr__(value, "__class__", self._class)
-            members = {name: one for name, one in members.items() if name in self._fields}
-        elif not changes:
-            return value
-        fitted = copy.copy(value)
-        object.__setattr__(fitted, "__dict__", {**members, **changes})
-        return fitted
-
-
-class _Dataclass(_Record):
-    def fit(self, value: Any) -> Any:
+class _Model(RecordShape):
+    def fit(self, value: Any, walk: Walk) -> Any:
+        if type(value) is self._class:
+            return self._with_fitted(value, value.__dict__, self._fields, walk)
         if not isinstance(value, self._class):
-            return self._converted(value)
-        members = {name: getattr(value, name) for name in self._fields if hasattr(value, name)}
-        changes = self._changes(members)
-        if type(value) is not self._class and not self._shapes.omits_subclass_fields:
-            return {**members, **changes}
-        fitted = copy.copy(value) if changes else value
-        for name, member in changes.items():
-            object.__setattr__(fitted, name, member)
-        return fitted
+            return self._converted(value, walk)
+        self._note_subclass(type(value))
+        return self._with_fitted(value, value.__dict__, self._fields, walk, self._trimmed(value))
+
+    def _trimmed(self, value: Any) -> Any:
+        """Copies an instance of a subclass without its own fields. Returns None if the encoder omits them."""
+        if not hasattr(self._class, "model_dump"):
+            has_extras = self._class.__config__.extra == "allow"
+            return self._copy(value, {name: one for name, one in value.__dict__.items()
+                                      if name in self._fields or has_extras and name not in value.__fields__})
+        if self._shapes.omits_subclass_fields:
+            return None
+        trimmed = self._copy(value, {name: one for name, one in value.__dict__.items() if name in self._fields})
+        object.__setattr__(trimmed, "__class__", self._class)
+        return trimmed
+
+    def _copy(self, value: Any, members: Mapping[str, Any]) -> Any:
+        copied = copy.copy(value)
+        object.__setattr__(copied, "__dict__", dict(members))
+        return copied
 
 
-class _TypedDict(_Record):
+class _Dataclass(RecordShape):
+    def fit(self, value: Any, walk: Walk) -> Any:
+        if not isinstance(value, self._class):
+            return self._converted(value, walk)
+        members = {name: one for name in self._fields if (one := getattr(value, name, _MISSING)) is not _MISSING}
+        if type(value) is self._class:
+            return self._with_fitted(value, members, self._fields, walk)
+        self._note_subclass(type(value))
+        trimmed = None if self._shapes.omits_subclass_fields else dict(members)
+        return self._with_fitted(value, members, self._fields, walk, trimmed)
+
+
+class _TypedDict(RecordShape):
     def distance(self, value: Any) -> float:
         return len(value.keys() ^ self._fields.keys()) if isinstance(value, Mapping) else math.inf
 
-    def fit(self, value: Any) -> Any:
+    def fit(self, value: Any, walk: Walk) -> Any:
         if not isinstance(value, Mapping):
-            return self._converted(value)
+            return self._converted(value, walk)
+        if not self._shapes.omits_subclass_fields:
+            return self._stripped(value, walk)
         # Pydantic 2 omits undeclared keys itself, unless its configuration allows them.
-        return {**value, **self._changes(value)} if self._shapes.omits_subclass_fields else self._stripped(value)
+        return self._with_fitted(value, value, self._fields, walk, dict(value))
 
 
-class _NamedTuple(_Record):
-    def fit(self, value: Any) -> Any:
+class _NamedTuple(RecordShape):
+    def fit(self, value: Any, walk: Walk) -> Any:
         if not isinstance(value, self._class):
-            return self._converted(value)
-        changes = self._changes(value._asdict())
-        if self._shapes.omits_subclass_fields:  # Pydantic 2 ignores the annotations when it encodes a named tuple.
+            return self._converted(value, walk)
+        changes = dict(self._changes(value, value._asdict(), self._fields, walk))
+        if walk.has_gaps:  # The members cannot be encoded yet.
+            walk.must_repeat = True
+        elif self._shapes.omits_subclass_fields:  # Pydantic 2 ignores the annotations when it encodes a named tuple.
             for name, shape in self._fields.items():
-                if type(shape) not in (Shape, _Leaf):
+                if type(shape) not in (Shape, LeafShape):
                     changes[name] = json.loads(shape._adapter.encode(changes.get(name, getattr(value, name))))
         return value._replace(**changes)
 
 
-class Shapes:
-    """Builds the shapes of one result. `scope` has the local names that postponed annotations may refer to."""
-
-    def __init__(self, scope: dict[str, Any], omits_subclass_fields: bool, report: Callable[[str, Any], None]) -> None:
-        self.omits_subclass_fields = omits_subclass_fields  # The encoder follows the annotation and not the value.
-        self.report = report
-        self._scope = scope
-        self._fields: dict[int, tuple[Any, dict[str, Shape]]] = {}  # Not all annotations are hashable.
-
-    def of(self, annotation: Any, where: str, is_validated: bool = True) -> Shape:
-        """Constraints are checked only in places that Pydantic has not validated."""
-        def of(inner: Any) -> Shape:
-            return self.of(inner, where, is_validated)
-
-        kind, arguments = typing.get_origin(annotation) or annotation, typing.get_args(annotation)
-        if kind is typing.Annotated:
-            names = {type(one).__name__ for one in arguments[1:]}
-            shape = of(Any if names & _CUSTOM else arguments[0])
-            has_code = any(name.endswith("Validator") for name in names)
-            return shape if is_validated or has_code or type(shape) is not _Leaf else _Leaf(self, annotation, where)
-        if hasattr(kind, "__supertype__"):
-            return of(kind.__supertype__)
-        if kind in _UNIONS:
-            return _Union(self, annotation, where, map(of, arguments))
-        if kind is typing.Literal:
-            return _Leaf(self, annotation, where)
-        if arguments and getattr(kind, "_name", None) in ("Required", "NotRequired", "ReadOnly", "Final"):
-            return of(arguments[0])
-        if not isinstance(kind, type) or kind in (Any, object) or kind.__module__ == "pydantic.main" and (
-                kind.__name__ == "BaseModel"):
-            return Shape(self, annotation, where)
-        if record := _record_type(kind):
-            return record(self, annotation, where)
-        if issubclass(kind, Mapping) and len(arguments) == 2:
-            return _Values(self, annotation, where, [of(arguments[1])])
-        if arguments and any(issubclass(one, kind) for one in _COLLECTIONS if not hasattr(kind, "_is_protocol")):
-            return _Items(self, annotation, where, [of(one) for one in arguments if one is not ...])
-        if is_validated and kind.__module__.startswith("pydantic"):  # Pydantic 1 puts constraints into subclasses.
-            kind = next((one for one in (str, int, float) if issubclass(kind, one)), kind)
-        return _Leaf(self, kind, where)
-
-    def fields_of(self, annotation: Any) -> dict[str, Shape]:
-        if id(annotation) not in self._fields:
-            kind = typing.get_origin(annotation) or annotation
-            hints = field_annotations(kind) if is_model(kind) else self._hints(kind, typing.get_args(annotation))
-            self._fields[id(annotation)] = annotation, {
-                name: self.of(hint, f"{kind.__name__}.{name}", is_model(kind)) for name, hint in hints.items()}
-        return self._fields[id(annotation)][1]
-
-    def _hints(self, kind: Any, arguments: tuple[Any, ...]) -> dict[str, Any]:
-        """Evaluates each annotation separately, so that one unknown name does not hide the other fields."""
-        hints = {}
-        variables = dict(zip(getattr(kind, "__parameters__", ()), arguments))
-        for base in reversed(kind.__mro__):
-            module = getattr(sys.modules.get(base.__module__), "__dict__", {})
-            names = {**vars(base), **self._scope, **module, base.__name__: base}
-            for name, hint in getattr(base, "__annotations__", {}).items():
-                hints[name] = hint
-                with contextlib.suppress(NameError, TypeError, AttributeError):
-                    hints[name] = _substituted(evaluated(hint, module, names), variables)
-        if dataclasses.is_dataclass(kind):
-            return {field.name: hints.get(field.name, Any) for field in dataclasses.fields(kind)}
-        return hints
+def record_type(kind: type) -> type[RecordShape] | None:
+    if is_model(kind):
+        return _Model
+    if dataclasses.is_dataclass(kind):
+        return _Dataclass
+    if hasattr(kind, "__total__"):
+        return _TypedDict
+    return _NamedTuple if hasattr(kind, "_asdict") else None
 
 
-class ResultFilter:
-    """Pydantic 2 omits the fields of subclasses itself, but it encodes values by their own types in and around a value
-    of the wrong type. A result that has such a value is therefore fitted again, without relying on the encoder."""
-
-    def __init__(self, annotation: Any, scope: dict[str, Any], omits_subclass_fields: bool,
-                 report: Callable[[str, Any], None]) -> None:
-        def note(where: str, value: Any) -> None:
-            self._thread.must_repeat = omits_subclass_fields
-            report(where, value)
-
-        self._thread = threading.local()
-        self._usual = Shapes(scope, omits_subclass_fields, note).of(annotation, "its result")
-        self._thorough = Shapes(scope, False, report).of(annotation, "its result")
-
-    def fit(self, value: Any) -> Any:
-        self._thread.must_repeat = False
-        fitted = self._usual.fit(value)
-        return self._thorough.fit(value) if self._thread.must_repeat else fitted
+def _assign(record: Any, changes: dict[str, Any]) -> None:
+    if type(record) is dict:
+        record.update(changes)
+        return
+    for name, member in changes.items():
+        object.__setattr__(record, name, member)
 
 
 def _members_of(value: Any) -> Mapping[str, Any] | None:
@@ -369,25 +357,3 @@ def _members_of(value: Any) -> Mapping[str, Any] | None:
     if dataclasses.is_dataclass(value):
         return {field.name: getattr(value, field.name) for field in dataclasses.fields(value)}
     return value if isinstance(value, Mapping) else None
-
-
-def evaluated(annotation: Any, module: dict[str, Any], scope: dict[str, Any]) -> Any:
-    holder: Any = types.SimpleNamespace(__annotations__={"value": annotation})
-    return typing.get_type_hints(holder, module, {**scope}, include_extras=True)["value"]
-
-
-def _substituted(hint: Any, variables: dict[Any, Any]) -> Any:
-    if isinstance(hint, typing.TypeVar):
-        return variables.get(hint, Any)
-    parameters = typing.get_origin(hint) and getattr(hint, "__parameters__", ())
-    return hint[tuple(variables.get(one, Any) for one in parameters)] if parameters else hint
-
-
-def _record_type(kind: type) -> type[_Record] | None:
-    if is_model(kind):
-        return _Model
-    if dataclasses.is_dataclass(kind):
-        return _Dataclass
-    if hasattr(kind, "__total__"):
-        return _TypedDict
-    return _NamedTuple if hasattr(kind, "_asdict") else None

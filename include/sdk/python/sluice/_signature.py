@@ -9,15 +9,15 @@ import inspect
 import json
 import re
 import typing
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 from ._json import to_json, without_nan
-from ._media import is_media_type
+from ._media import Media, ToolResult, is_media_type, without_media
 from ._message import WHOLE, Message, encode, log
 from ._models import (Adapter, Invalid, PydanticMissing, Schema, adapter_for, alternatives, has_given_fields, is_model,
-                      model_of, parse_json, resolved, values_of)
-from ._shapes import ResultFilter, evaluated
+                      is_version_1, model_of, parse_json, resolved, values_of)
+from ._result_filter import ResultFilter, evaluated
 
 _STREAMS = (collections.abc.Iterator, collections.abc.Iterable, collections.abc.Generator,
             collections.abc.AsyncIterator, collections.abc.AsyncIterable, collections.abc.AsyncGenerator)
@@ -48,6 +48,20 @@ def _text(data: bytes, name: str) -> str:
         return data.decode()
     except UnicodeDecodeError:
         raise Invalid(f"{name}: the text is not valid UTF-8") from None
+
+
+def _parsed_texts(members: dict[str, Any], invalid: Collection[object], schema: Schema) -> dict[str, Any]:
+    """Returns the lists, objects and nulls in those invalid members that are strings, but must not be."""
+    parsed = {}
+    for name, text in members.items():
+        described = schema["properties"].get(name, schema.get("additionalProperties"))
+        if name not in invalid or not isinstance(text, str) or not isinstance(described, dict):
+            continue
+        if all(one.get("type", "string") != "string" for one in alternatives(described, schema)):
+            with contextlib.suppress(ValueError, RecursionError):
+                if isinstance(value := json.loads(text), (list, dict, type(None))):
+                    parsed[name] = value
+    return parsed
 
 
 @functools.cache
@@ -177,9 +191,20 @@ class Arguments:
         return self._from_object(value if isinstance(value, dict) and "object" not in kinds else {member: value})
 
     def from_tool(self, members: Any) -> list[Any]:
+        """Some MCP hosts send a list or an object as a string that contains its JSON."""
+        try:
+            return self._from_arguments(members)
+        except Invalid as error:
+            parsed = _parsed_texts(members, error.members, self.tool_schema) if isinstance(members, dict) else {}
+            if not parsed:
+                raise
+        return self._from_arguments({**members, **parsed})
+
+    def _from_arguments(self, members: Any) -> list[Any]:
         data = json.dumps(members).encode()
         return self._from_whole(self._object, data) if self._object else self._from_members(data)
 
+    @functools.cached_property
     def tool_schema(self) -> Schema:
         if self._is_untyped:
             raise TypeError(f"a tool needs an annotation for its parameter '{self._messages[0]}'")
@@ -199,16 +224,16 @@ class Result:
     """Checks and encodes a function's result, or each item of a stream. Without Pydantic, no result is rejected."""
 
     def __init__(self, signature: inspect.Signature, scope: dict[str, Any], warnings: Warnings) -> None:
-        def report(where: str, value: Any) -> None:
-            warnings.add(where, f"returned a value that does not match the annotation of {where}; its type is "
-                                f"{type(value).__name__}")
-
         annotation = signature.return_annotation
         self.is_stream = (typing.get_origin(annotation) or annotation) in _STREAMS
         if self.is_stream:
             annotation = next(iter(typing.get_args(annotation)), Any)
         if is_media_type(annotation):
             annotation = Any
+        self._has_media = False  # The annotation offers Media or a ToolResult besides the type that is checked.
+        with contextlib.suppress(PydanticMissing):  # Pydantic 1 accepts these classes, as bytes and a dictionary.
+            if (rest := without_media(annotation)) is not annotation and not is_version_1():
+                self._has_media, annotation = True, rest
         self._annotation = annotation
         self._adapter: Adapter | None = None
         if annotation not in (_EMPTY, Any, object, type(None), typing.NoReturn, str, bytes, Message, typing.BinaryIO):
@@ -217,13 +242,16 @@ class Result:
         else:
             annotation = Any
         omits_subclass_fields = self._adapter is not None and self._adapter.omits_subclass_fields
-        self._fit = ResultFilter(annotation, scope, omits_subclass_fields, report).fit
+        self._filter = ResultFilter(annotation, scope, omits_subclass_fields, warnings.add)
+        self._fit = self._filter.fit
 
     def is_complete(self, value: Any) -> bool:
         """Recognises the usual results quickly. Probing a model for the methods of an iterator is slow."""
         return not self.is_stream and (type(value) is self._annotation or type(value) in WHOLE)
 
     def to_payload(self, value: Any) -> Any:
+        if self._has_media and isinstance(value, (Media, ToolResult)):
+            return value if isinstance(value, Media) else without_nan(to_json(value))
         if self._adapter is None:
             if value is None and self._annotation in (str, bytes):
                 raise TypeError(f"the function returned None instead of {self._annotation.__name__}")
@@ -237,7 +265,7 @@ class Result:
 
     def to_tool(self, value: Any) -> str | bytes:
         """Returns text as a string, and any other value as JSON in bytes."""
-        if self._adapter is not None:
+        if self._adapter is not None and not (self._has_media and isinstance(value, ToolResult)):
             return without_nan(self._adapter.encode(self._checked(self._adapter, value)))
         if value is None or isinstance(value, (str, bytes, bytearray, memoryview, Message)):
             return _text(bytes(self.to_payload(value)), "result")
@@ -248,6 +276,7 @@ class Result:
             return self._fit(value)
         if self._annotation in type(value).__mro__ and is_model(self._annotation):
             value = self._fit(value)  # Pydantic 1 rebuilds it, and could take the subclass's fields for extra ones.
+        self._filter.before_validation(value)
         try:
             return self._fit(adapter.validate(value))
         except Invalid as error:
@@ -255,5 +284,5 @@ class Result:
                             f"annotation: {error}") from None
 
     def schema(self) -> Schema | None:
-        schema = self._adapter.output_schema() if self._adapter else None
+        schema = self._adapter.output_schema() if self._adapter and not self._has_media else None
         return None if schema is None else resolved(schema, schema)

@@ -16,7 +16,7 @@ from ._json import to_json
 from ._link import version
 from ._media import Media, ToolResult, is_media_list
 from ._message import HandlerError, Message, note_failure
-from ._models import Invalid, Schema, parse_json
+from ._models import Invalid, Schema, alternatives, parse_json
 from ._options import handling
 from ._service import STREAMED, Service
 from ._signature import Warnings, innermost
@@ -51,6 +51,12 @@ def _without_formats(schema: Any) -> Any:
             if key != "format" or schema.get("type") != "string"}
 
 
+def _stand_in_for_media(schema: Schema) -> str | list[Any] | None:
+    """Returns an empty value that fits the schema, or None if the schema accepts the MCP result itself."""
+    kinds = [one.get("type", "object") for one in alternatives(schema, schema)]
+    return None if "object" in kinds else [] if "array" in kinds else ""
+
+
 class _FinishedResult(bytes):
     """The JSON of a whole MCP result. Service.call() passes on only text and bytes from a thread."""
 
@@ -69,13 +75,13 @@ class Tool:
     def __init__(self, name: str, service: Service) -> None:
         self._service = service
         self._warnings = Warnings(service.declared.capability)
-        self.definition: Json = {"name": name, "inputSchema": service.arguments.tool_schema(),
+        self.definition: Json = {"name": name, "inputSchema": service.arguments.tool_schema,
                                  "_meta": {"sluice/function": service.declared.capability}}
-        if service.declared.input_schema is not None:
-            self.definition["inputSchema"] = service.declared.input_schema
         if description := inspect.getdoc(innermost(service.declared.function)):
             self.definition["description"] = description
+        self.definition.update(service.declared.listed)
         schema = service.result.schema()
+        self._stand_in = None if schema is None else _stand_in_for_media(schema)
         self._wraps = schema is not None and (service.result.is_stream or schema.get("type") != "object")
         if schema is not None:
             self.definition["outputSchema"] = _without_formats(self._wrapped(schema) if self._wraps else schema)
@@ -129,6 +135,10 @@ class Tool:
             return result
         return {**result, "structuredContent": {"result": value} if self._wraps else value}
 
+    def _value_of(self, item: str | bytes) -> Any:
+        """A function that is declared to return a list or bytes can return Media, which is not JSON."""
+        return self._stand_in if isinstance(item, _FinishedResult) and self._stand_in is not None else json.loads(item)
+
     async def _run(self, message: Message, values: list[Any], progress: Progress) -> Json:
         items: list[Any] = []
         size = 0
@@ -143,10 +153,9 @@ class Tool:
 
         result = await self._service.call(message, values, self._convert, collect)
         if isinstance(result, _FinishedResult):
-            finished = json.loads(result)
-            return self._finished(finished, finished)
+            return self._finished(json.loads(result), self._value_of(result))
         if any(isinstance(item, _FinishedResult) for item in items):
-            return self._finished(_joined(items), [json.loads(item) for item in items] if self._wraps else None)
+            return self._finished(_joined(items), list(map(self._value_of, items)) if self._wraps else None)
         if result is STREAMED and not self._wraps and all(isinstance(item, str) for item in items):
             result = "".join(items)
         elif result is STREAMED:
@@ -165,8 +174,9 @@ class _ProtocolError(Exception):
 class ToolServer:
     """The handler of the capability mcp/NAME."""
 
-    def __init__(self, name: str, handlers: Handlers) -> None:
+    def __init__(self, name: str, instructions: str | None, handlers: Handlers) -> None:
         self._name = name
+        self._instructions = instructions
         self._handlers = handlers
         self._tools: dict[str, Tool] = {}
 
@@ -206,7 +216,8 @@ class ToolServer:
     def _describe(self, method: Any, meta: Json) -> Json:
         if method == "server/discover":
             about = {"io.modelcontextprotocol/serverInfo": {"name": self._name, "version": version()}}
-            return {"supportedVersions": [_REVISION], "capabilities": {"tools": {}}, "_meta": about, **_NOT_CACHED}
+            return {"supportedVersions": [_REVISION], "capabilities": {"tools": {}}, "_meta": about, **_NOT_CACHED,
+                    **({"instructions": self._instructions} if self._instructions else {})}
         if method != "tools/list":
             raise _ProtocolError(_METHOD_NOT_FOUND, f"this server does not support the method {method!r}")
         # A gateway asks all replicas, and names the list that it already has.

@@ -16,7 +16,7 @@ import sys
 import tempfile
 import threading
 import unittest
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Iterator, Sequence
 from typing import Annotated, Any, Literal, Optional, Union
 from unittest import mock
 
@@ -43,6 +43,10 @@ class Order(BaseModel):
 
 class Tree(BaseModel):
     children: list[Tree] = []
+
+
+class Marked(Tree):
+    mark: str = "private"
 
 
 class Size(enum.Enum):
@@ -112,6 +116,13 @@ def echo(annotation, seen=None):
     return Served(function)
 
 
+def returning(annotation, value):
+    def function():
+        return value
+    function.__annotations__ = {"return": annotation}
+    return Served(function)
+
+
 class AppTest(unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self):
         asyncio.get_running_loop().set_debug(False)
@@ -168,6 +179,61 @@ class AppTest(unittest.IsolatedAsyncioTestCase):
         self.assertTrue((await served.tool({"item": "a", "count": 0}))["isError"])
         for tool, wrong in (False, schema), (True, {"type": "string"}), (True, Line):
             self.assertRaisesRegex(ValueError, "'input_schema'", Served, function, tool=tool, input_schema=wrong)
+
+    async def test_a_tool_and_its_server_can_be_described(self):
+        class Hints(BaseModel):
+            readOnlyHint: Optional[bool] = None
+            destructiveHint: Optional[bool] = None
+
+        def function():
+            """For programmers."""
+        self.assertEqual((await Served(function).definition()).keys(), {"name", "description", "inputSchema", "_meta"})
+        self.assertNotIn("instructions", (await Served(function).rpc("server/discover", {}))["result"])
+        for hints in {"destructiveHint": False}, Hints(destructiveHint=False):
+            app = sluice.App(instructions="Ask first.")
+            app.serve("shop/a/b", tool=True, title="Buy", description="For models.", annotations=hints)(function)
+            served = Served(app=app)
+            definition = await served.definition()
+            self.assertEqual([definition[name] for name in ("title", "description", "annotations")],
+                             ["Buy", "For models.", {"destructiveHint": False}])
+            self.assertEqual((await served.rpc("server/discover", {}))["result"]["instructions"], "Ask first.")
+        for options, text in [({"title": "a", "tool": False}, "'title' needs tool=True"), ({"title": 1}, "string"),
+                              ({"annotations": ["readOnlyHint"]}, "dictionary"),
+                              ({"annotations": {"readOnlyHint": "yes"}}, "type bool"),
+                              ({"annotations": {"read_only_hint": True}}, "write 'readOnlyHint'")]:
+            self.assertRaisesRegex((TypeError, ValueError), text, Served, function, **options)
+        self.assertRaisesRegex(TypeError, "'instructions'", sluice.App, instructions=["a"])
+
+    async def test_media_fits_the_listed_output_schema(self):
+        image = sluice.Media(b"x", "image/png")
+        for annotation, value, stand_in in [
+                (Union[sluice.Media, Line], image, None), (Annotated[sluice.Media, "a"], image, None),
+                (Optional[list[sluice.Media]], [image], None), (Sequence[sluice.Media], [image], None),
+                (Iterator[Union[Line, sluice.Media]], iter([image]), None), (list, [image], []),
+                (Optional[bytes], image, ""), (Iterator[Optional[bytes]], iter([image]), [""])]:
+            with self.subTest(annotation=annotation):
+                served = returning(annotation, value)
+                result, has_schema = await served.tool({}), stand_in is not None and not VERSION.startswith("1.")
+                self.assertEqual(result["content"], [{"type": "image", "data": "eA==", "mimeType": "image/png"}])
+                self.assertEqual(("outputSchema" in await served.definition(), result.get("structuredContent")),
+                                 (True, {"result": stand_in}) if has_schema else (False, None))
+
+    async def test_the_alternatives_to_media_are_checked(self):
+        either = Union[sluice.Media, sluice.ToolResult, Line]
+        self.assertEqual((await returning(either, sluice.Media(b"x")).ask()).text, "x")
+        result = await returning(either, sluice.ToolResult(content=[], isError=True)).tool({})
+        self.assertEqual((result["content"], result["isError"]), ([], True))
+        with self.assertLogs("sluice"):
+            result = await returning(Union[sluice.Media, Line], Secret(item="a", password="b")).tool({})
+        self.assertEqual(result["structuredContent"], {"item": "a", "count": 1})
+
+    async def test_undeclared_fields_are_omitted_at_any_depth(self):
+        tree = Tree()
+        for _ in range(120):
+            tree = Marked(children=[tree])
+        with self.assertLogs("sluice"):
+            reply = await returning(Tree, Tree(children=[tree])).ask()
+        self.assertEqual(reply.text, '{"children":[' * 122 + "]}" * 122)
 
     async def test_other_callables(self):
         async def add(a: int, b: int = 1) -> int:

@@ -110,6 +110,68 @@ class Pair(NamedTuple):
     user: User
 
 
+class Split(BaseModel):
+    ids: list[int]
+    words: list[str]
+
+    @(pydantic.validator("words", pre=True) if VARIANT == "pydantic1" else
+      pydantic.field_validator("words", mode="before"))
+    def split(cls, value):
+        return value.split() if isinstance(value, str) else value
+
+
+class Renamed(User):
+    pin: str = Field("p", exclude=True)
+
+
+class Outlined(BaseModel):
+    """Sends only its owner, so that the other fields can refer back to it."""
+
+    owner: Optional[User] = None
+    parent: Optional["Outlined"] = None
+    others: list["Outlined"] = []
+    by_name: dict[str, tuple[int, "Outlined"]] = {}
+    holder: Optional["Holder"] = None
+
+    if VARIANT == "pydantic1":
+        def json(self, **options):
+            return super().json(include={"owner"}, **options)
+    else:
+        @pydantic.model_serializer
+        def outline(self):
+            return {"owner": self.owner and {"name": self.owner.name}}
+
+
+@dataclasses.dataclass
+class Holder:
+    model: Outlined
+
+
+def looped(field, wrap):
+    model = Outlined(owner=Stored(name="a", hash="h"))
+    return changed(model, **{field: wrap(model)})
+
+
+def containing_itself(container, add):
+    add(container)
+    return container
+
+
+def chain(length, link, end):
+    for _ in range(length):
+        end = link(end)
+    return end
+
+
+def clique(size):
+    models = [Outlined() for _ in range(size)]
+    return [changed(model, others=models) for model in models][0]
+
+
+if VARIANT == "pydantic1":
+    Outlined.update_forward_refs()
+
+
 def changed(model, **fields):
     vars(model).update(fields)
     return model
@@ -160,7 +222,10 @@ class SignatureTest(unittest.TestCase):
                 wanted, _, word = wanted.partition(" warns ")
                 self.assertEqual(outcome, wanted, logged)
                 word = "does not match" if wanted == "fails" and not word else word
-                self.assertEqual([word in line for line in logged], [True] if word else [], logged)
+                words = word.split(" and ") if word else []
+                self.assertEqual(len(logged), len(words), logged)
+                for word, line in zip(words, logged):
+                    self.assertIn(word, line)
                 self.assertEqual(names["stored"].hash, "h")
 
 
