@@ -1,17 +1,18 @@
 -- Wireshark dissector of Sluice messages: the envelope, what agents and routers tell each other, and the frames of the
 -- agents' library. It recognises messages on UDP port 7600, and well-formed ones on every port. The layouts are those
--- of include/sluice/wire/envelope.hpp, options.hpp, trace_context.hpp, frame.hpp, heartbeat.hpp and link_probe.hpp, and of
--- include/sluice/agent/agent.proto.
+-- of include/sluice/wire/ and of include/sluice/agent/agent.proto. Users install it by copying this one file.
 
 local MESSAGE_PORT = 7600
 local ENVELOPE_BYTES = 64
 local FRAME_BYTES = 56
 local FRAME_MESSAGE_TYPE = 0xffff
 local REGISTER_REPLY, RESOLVE_REPLY, NOTICE, LINK_PROBE, LOAD = 2, 5, 6, 9, 10
-local HEARTBEAT, HEARTBEAT_REPLY = 11, 12
-local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, AT_WORK = 1, 2, 3, 4, 5, 7
-local COMPRESSED, ENCRYPTED = 16, 32
-local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE, JOB, STAND_IN = 1, 2, 3, 4, 5, 6, 7
+local ECHO_REPLY, HEARTBEAT, HEARTBEAT_REPLY = 8, 11, 12
+local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, CANCEL, AT_WORK = 1, 2, 3, 4, 5, 6, 7
+local TO_CAPABILITY, COMPRESSED, ENCRYPTED = 1, 16, 32
+local REPLY, PART, SINGLE_RECORD, ANSWER_WANTED, ERROR, MORE, RECORDS, POST = 1, 2, 4, 8, 16, 32, 38, 128
+local BUSY, NO_KEY, DENIED = 1, 7, 10
+local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE, JOB, STAND_IN, REPLICA_TAG = 1, 2, 3, 4, 5, 6, 7, 8
 
 local types = {[0] = "data", "register", "register-reply", "unregister", "resolve", "resolve-reply", "notice", "echo",
   "echo-reply", "link-probe", "load", "heartbeat", "heartbeat-reply"}
@@ -21,7 +22,9 @@ local reasons = {[0] = "none", "unknown destination", "unreachable", "expired", 
 local kinds = {"piece", "acknowledgement", "offer", "accept", "refuse", "cancel", "at work", "probe"}
 local refusals = {[0] = "none", "busy", "too large", "expired", "restarted", "abandoned", "clock", "no key",
   "damaged", "superseded", "denied"}
-local option_kinds = {"seal", "hello", "welcome", "trace", "trace state", "job", "stand-in"}
+local option_kinds = {"seal", "hello", "welcome", "trace", "trace state", "job", "stand-in", "replica tag"}
+local busy_types = {[0] = "no position", "queued", "leaving", "own message"}
+local denials = {[0] = "not stated", "not among the callers", "forbidden by the pass", "not encrypted"}
 local seal_modes = {[0] = "off", "offered", "required"}
 local statuses = {[0] = "OK", "BAD_REQUEST", "UNKNOWN_TENANT", "BAD_TOKEN", "BAD_TIME", "CONFLICT", "LIMIT",
   "NOT_FOUND", "NOT_READY", "UNAVAILABLE"}
@@ -33,11 +36,16 @@ local function define(name, kind, title, ...)
   fields[name] = ProtoField[kind]("sluice." .. name, title, ...)
 end
 
--- Headers: name, offset, bytes, and the arguments of define(). All numbers are in network byte order.
+-- Headers: name, offset, bytes, and the arguments of define(). All numbers are in network byte order. A row with `when`
+-- applies only to a message with this trait. `bits` has the name and title of each flag, from the lowest bit on.
 local function header(prefix, rows)
   for _, row in ipairs(rows) do
     row[1] = prefix .. row[1]
     define(row[1], table.unpack(row, 4))
+    for i, flag in ipairs(row.bits or {}) do
+      flag[1] = row[1] .. "." .. flag[1]
+      define(flag[1], "bool", flag[2], 8, nil, math.floor(2 ^ (i - 1)))
+    end
   end
   return rows
 end
@@ -46,13 +54,9 @@ local envelope = header("", {
   {"version", 0, 1, "uint8", "Version", base.DEC, nil, 0xf0},
   {"header_units", 0, 1, "uint8", "Header length in units of 16 bytes", base.DEC, nil, 0x0f},
   {"type", 1, 1, "uint8", "Type", base.DEC, types},
-  {"flags", 2, 1, "uint8", "Flags", base.HEX},
-  {"flags.capability", 2, 1, "bool", "To a capability", 8, nil, 1},
-  {"flags.all_members", 2, 1, "bool", "To all members", 8, nil, 2},
-  {"flags.trace", 2, 1, "bool", "Trace", 8, nil, 4},
-  {"flags.notify", 2, 1, "bool", "Notify the sender", 8, nil, 8},
-  {"flags.compressed", 2, 1, "bool", "Compressed", 8, nil, COMPRESSED},
-  {"flags.encrypted", 2, 1, "bool", "Encrypted", 8, nil, ENCRYPTED},
+  {"flags", 2, 1, "uint8", "Flags", base.HEX, bits = {{"capability", "To a capability"},
+    {"all_members", "To all members"}, {"trace", "Trace"}, {"notify", "Notify the sender"},
+    {"compressed", "Compressed"}, {"encrypted", "Encrypted"}}},
   {"class", 3, 1, "uint8", "Traffic class", base.DEC, nil, 0xe0},
   {"lifetime", 3, 1, "uint8", "Lifetime code", base.DEC, nil, 0x1f},
   {"hop_limit", 4, 1, "uint8", "Hop limit"},
@@ -71,64 +75,88 @@ define("timestamp", "absolute_time", "Timestamp", base.UTC)
 define("options", "bytes", "Options")
 define("option.kind", "uint8", "Option", base.DEC, option_kinds)
 define("option.units", "uint8", "Length in units of 16 bytes")
-define("option.channel", "uint32", "The receiver's number of the channel", base.HEX)
-define("option.counter", "uint64", "Counter")
-define("option.tag", "bytes", "Tag")
-define("option.trace_flags", "uint8", "Trace flags", base.HEX)
-define("option.trace_id", "bytes", "Trace id")
-define("option.parent_id", "bytes", "Parent id")
 define("option.traceparent", "string", "traceparent")
 define("option.tracestate", "string", "tracestate")
 define("option.stand_in", "string", "Name of the stand-in")
-define("option.job", "guid", "Job")
-define("option.attempt", "uint32", "Attempt")
-define("option.token", "uint64", "Token of the attempt")
+local option_bytes = {[SEAL] = 32, [HELLO] = 16, [WELCOME] = 16, [TRACE] = 32, [JOB] = 32, [REPLICA_TAG] = 16}
+local option_rows = header("option.", {
+  {"channel", 4, 4, "uint32", "The receiver's number of the channel", base.HEX, when = "channel"},
+  {"counter", 8, 8, "uint64", "Counter", when = SEAL},
+  {"tag", 16, 16, "bytes", "Tag", when = SEAL},
+  {"trace_flags", 2, 1, "uint8", "Trace flags", base.HEX, when = TRACE},
+  {"trace_id", 8, 16, "bytes", "Trace id", when = TRACE},
+  {"parent_id", 24, 8, "bytes", "Parent id", when = TRACE},
+  {"attempt", 4, 4, "uint32", "Attempt", when = JOB},
+  {"token", 8, 8, "uint64", "Token of the attempt", when = JOB},
+  {"job", 16, 16, "guid", "Job", when = JOB},
+  {"replica_tag", 4, 4, "uint32", "Replica tag", base.HEX, when = REPLICA_TAG},
+})
 define("handshake", "bytes", "Handshake of Noise IX")
 define("payload", "bytes", "Payload")
 define("undelivered", "none", "Undelivered message")
-define("load", "uint16", "Load of the agent, 0 to 255")
-define("heartbeat.ticket", "bytes", "Ticket")
-define("heartbeat.selectors", "uint16", "Digest of the selectors", base.HEX)
-define("heartbeat.report", "uint16", "Number of the report")
-define("heartbeat.interval_s", "uint32", "Interval of reports in s")
-define("heartbeat.state", "uint16", "State", base.DEC, heartbeat_states, 0xff)
-define("heartbeat.leaving", "bool", "The router is leaving", 16, nil, 0x100)
-define("heartbeat.wait_ms", "uint32", "Wait in ms")
-define("link_probe.hears_you", "bool", "Hears the receiver", 16, nil, 1)
-define("link_probe.stops", "bool", "Stops", 16, nil, 2)
-define("link_probe.ends", "bool", "Ends probes", 16, nil, 4)
-define("link_probe.answers_flow_probes", "bool", "Answers flow probes", 16, nil, 8)
-define("link_probe.interval_ms", "uint16", "Interval in ms", base.DEC, nil, 0xfff0)
+-- These types give fields of the envelope another meaning.
+local envelope_meanings = header("", {
+  {"load", 10, 2, "uint16", "Load of the agent, 0 to 255", when = LOAD},
+  {"heartbeat.ticket", 16, 16, "bytes", "Ticket", when = HEARTBEAT},
+  {"heartbeat.selectors", 10, 2, "uint16", "Digest of the selectors", base.HEX, when = "renewal"},
+  {"heartbeat.report", 10, 2, "uint16", "Number of the report", when = "report"},
+  {"heartbeat.interval_s", 52, 4, "uint32", "Interval of reports in s", when = "report"},
+  {"heartbeat.state", 10, 2, "uint16", "State", base.DEC, heartbeat_states, 0xff, when = HEARTBEAT_REPLY},
+  {"heartbeat.leaving", 10, 2, "bool", "The router is leaving", 16, nil, 0x100, when = HEARTBEAT_REPLY},
+  {"heartbeat.wait_ms", 52, 4, "uint32", "Wait in ms", when = HEARTBEAT_REPLY},
+  {"link_probe.hears_you", 10, 2, "bool", "Hears the receiver", 16, nil, 1, when = LINK_PROBE},
+  {"link_probe.stops", 10, 2, "bool", "Stops", 16, nil, 2, when = LINK_PROBE},
+  {"link_probe.ends", 10, 2, "bool", "Ends probes", 16, nil, 4, when = LINK_PROBE},
+  {"link_probe.answers_flow_probes", 10, 2, "bool", "Answers flow probes", 16, nil, 8, when = LINK_PROBE},
+  {"link_probe.interval_ms", 10, 2, "uint16", "Interval in ms", base.DEC, nil, 0xfff0, when = LINK_PROBE},
+  {"terms.mtu", 14, 2, "uint16", "MTU of the path to the agent", when = "terms"},
+  {"terms.no_rules", 13, 1, "bool", "The tenant has no content rules", 8, nil, 1, when = "terms"},
+  {"terms.no_rate_limit", 13, 1, "bool", "The tenant has no rate limit", 8, nil, 2, when = "terms"},
+})
 
 local frame = header("frame.", {
   {"version", 0, 1, "uint8", "Version", base.DEC, nil, 0xf0},
   {"kind", 0, 1, "uint8", "Kind", base.DEC, kinds, 0x0f},
-  {"flags", 1, 1, "uint8", "Flags", base.HEX},
-  {"flags.reply", 1, 1, "bool", "Reply", 8, nil, 1},
-  {"flags.part", 1, 1, "bool", "Part", 8, nil, 2},
-  {"flags.last_part", 1, 1, "bool", "No part follows", 8, nil, 4},
-  {"flags.answer_wanted", 1, 1, "bool", "Answer wanted, or scaled window of a part", 8, nil, 8},
-  {"flags.error", 1, 1, "bool", "Text of an error", 8, nil, 16},
-  {"flags.more", 1, 1, "bool", "Parts follow", 8, nil, 32},
-  {"flags.again", 1, 1, "bool", "The next request needs no offer, or targeted offer", 8, nil, 64},
+  {"flags", 1, 1, "uint8", "Flags", base.HEX, bits = {{"reply", "Reply"}, {"part", "Part"},
+    {"last_part", "No part follows, or record"}, {"answer_wanted", "Answer wanted, or scaled window of a part"},
+    {"error", "Text of an error"}, {"more", "Parts follow"},
+    {"again", "The next request needs no offer, or targeted offer"}, {"post", "Encrypted post"}}},
   {"message_type", 2, 2, "uint16", "Message type"},
   {"packet", 4, 4, "uint32", "Packet"},
   {"incarnation", 8, 8, "uint64", "Incarnation"},
   {"next", 16, 4, "uint32", "Next packet expected"},
   {"heard", 20, 4, "uint32", "Incarnation heard"},
   {"map", 24, 8, "uint64", "Packets that have arrived", base.HEX},
-  {"transfer", 32, 8, "uint64", "Transfer, or allowance"},
+  {"transfer", 32, 8, "uint64", "Transfer"},
   {"offset", 40, 4, "uint32", "Offset"},
   {"size", 44, 4, "uint32", "Size of the message"},
   {"extra", 48, 4, "uint32", "Extra"},
   {"credit", 52, 2, "uint16", "Credit in KiB"},
   {"key", 54, 2, "uint16", "Key"},
+  -- What those fields mean in each kind of frame, as in frame_views.hpp.
+  {"understands", 48, 4, "uint32", "Features", base.HEX, when = "answer"},
+  {"understands", 28, 4, "uint32", "Features", base.HEX, when = "unaddressed"},
+  {"time_left_ms", 48, 4, "uint32", "Time left in ms", when = "timed"},
+  {"age", 16, 4, "uint32", "Time since the first offer in ms, plus 1", when = "aged"},
+  {"earlier_offers", 40, 4, "uint32", "Earlier offers", when = OFFER},
+  {"replica_tag", 24, 4, "uint32", "Replica tag", base.HEX, when = "tagged"},
+  {"replica_tag", 40, 4, "uint32", "Replica tag", base.HEX, when = "stand_in"},
+  {"part", 48, 4, "uint32", "Number of the part", when = "chunk"},
+  {"batch", 2, 2, "bool", "Batch of records", 16, nil, 0x100, when = "records"},
+  {"error_code", 2, 2, "uint16", "Error code of the handler", base.DEC, nil, 0x7fff, when = "coded"},
+  {"allowance", 32, 8, "uint64", "Allowance in bytes", when = ACKNOWLEDGEMENT},
+  {"socket_drops", 2, 2, "uint16", "Datagrams that the socket has dropped", when = ACKNOWLEDGEMENT},
+  {"queue_space", 40, 4, "uint32", "Room for messages, plus 1", when = ACKNOWLEDGEMENT},
+  {"backlog", 44, 4, "uint32", "Waiting messages", when = ACKNOWLEDGEMENT},
+  {"invitation", 47, 1, "bool", "Invitation", 8, nil, 1, when = ACCEPT},
+  {"drained", 43, 1, "bool", "The replica is drained", 8, nil, 1, when = "invitation"},
+  {"refusal", 48, 4, "uint32", "Refused because", base.DEC, refusals, when = REFUSE},
+  {"refused_packet", 40, 4, "uint32", "Refused packet", when = REFUSE},
+  {"busy", 2, 2, "uint16", "Busy", base.DEC, busy_types, when = "busy"},
+  {"backlog", 16, 4, "uint32", "Waiting messages", when = "queued"},
+  {"denial", 2, 2, "uint16", "Denied because", base.DEC, denials, when = "denied"},
 })
 define("frame", "none", "Frame of the library")
-define("frame.refusal", "uint32", "Refused because", base.DEC, refusals)
-define("frame.time_left_ms", "uint32", "Time left in ms")
-define("frame.part", "uint32", "Number of the part")
-define("frame.understands", "uint32", "Understands compressed messages (1), messages in parts (2)")
 define("frame.working", "uint64", "Working on transfer")
 define("frame.ack_delay_us", "uint32", "Allowed delay of acknowledgements (us)")
 define("frame.share", "uint32", "Share of the link (bytes per round trip)")
@@ -193,19 +221,13 @@ local wire_types = {number = VARINT, bool = VARINT, status = VARINT, seal = VARI
   wide = FIXED64}
 
 -- RegisterReply -> register_reply
-local function prefix_of(message)
-  return message:gsub("(%l)(%u)", "%1_%2"):lower()
-end
+local function prefix_of(message) return message:gsub("(%l)(%u)", "%1_%2"):lower() end
 for message, rows in pairs(messages) do
   define(prefix_of(message), "none", message)
   for _, row in pairs(rows) do
-    local name = prefix_of(message) .. "." .. row[1]
-    local title = row[1]:gsub("_", " ")
-    if row[2] == "status" or row[2] == "seal" then
-      define(name, "uint32", title, base.DEC, row[2] == "seal" and seal_modes or statuses)
-    elseif field_types[row[2]] then
-      define(name, field_types[row[2]], title)
-    end
+    local name, title = prefix_of(message) .. "." .. row[1], row[1]:gsub("_", " ")
+    local names = row[2] == "status" and statuses or row[2] == "seal" and seal_modes or nil
+    if field_types[row[2]] then define(name, field_types[row[2]], title, names and base.DEC, names) end
   end
 end
 define("unknown_field", "bytes", "Field that this dissector does not know")
@@ -218,25 +240,28 @@ local cut = ProtoExpert.new("sluice.cut", "The capture has only the beginning of
 local unusual = ProtoExpert.new("sluice.unusual", "Unusual message", expert.group.PROTOCOL, expert.severity.NOTE)
 sluice.experts = {malformed, cut, unusual}
 
+local function reject(tree, why)
+  tree:add_proto_expert_info(malformed, why)
+  return false
+end
+
 -- Dissectors of programs' own payloads: `DissectorTable.get("sluice.message_type"):add(42, my_protocol)`.
 local programs = DissectorTable.new("sluice.message_type", "Sluice message type", ftypes.UINT16, base.DEC, sluice)
 local json = Dissector.get("json")
 
-local function show_header(rows, tvb, at, tree)
-  local flags
+local function show_header(rows, tvb, at, tree, is)
   for _, row in ipairs(rows) do
-    local parent = row[1]:find("flags.", 1, true) and flags or tree
-    local item = parent:add(fields[row[1]], tvb(at + row[2], row[3]))
-    if row[1]:find("flags$") then flags = item end
+    if not row.when or is[row.when] then
+      local range = tvb(at + row[2], row[3])
+      local item = tree:add(fields[row[1]], range)
+      for _, flag in ipairs(row.bits or {}) do item:add(fields[flag[1]], range) end
+    end
   end
 end
 
 -- Wireshark with Lua 5.4 has `bit` only, older ones with Lua 5.2 have both.
 local band = (bit or bit32).band
-
-local function has(flags, flag)
-  return band(flags, flag) ~= 0
-end
+local function has(flags, flag) return band(flags, flag) ~= 0 end
 
 -- ---- Control messages.
 
@@ -304,17 +329,16 @@ function show_message(message, tvb, at, size, parent)
   local summary = rows[1] and rows[1][2] == "status" and statuses[0] or ""
   while at < stop do
     local wire, number, first, bytes, value = next_field(tvb, at, stop)
-    if not wire then
-      tree:add_proto_expert_info(malformed, message .. " ends within a field")
-      return false
-    end
+    if not wire then return reject(tree, message .. " ends within a field") end
     local row = rows[number]
     if not row or wire ~= (wire_types[row[2]] or LENGTH) then
       tree:add(fields["unknown_field"], tvb(at, first + bytes - at))
     elseif not show_value(row[2], prefix .. "." .. row[1], tvb, first, bytes, value, tree) then
-      tree:add_proto_expert_info(malformed, prefix .. "." .. row[1] .. " is malformed")
+      reject(tree, prefix .. "." .. row[1] .. " is malformed")
     elseif row[2] == "status" then
       summary = statuses[value] or tostring(value)
+    elseif row[1] == "wanted_list" then
+      summary = "asks for the list of capabilities"
     elseif summary == "" and row[2] == "string" and bytes > 0 then
       summary = tvb(first, bytes):string()
     end
@@ -348,96 +372,95 @@ local function looks_like_json(tvb, at, size)
   return size > 1 and (first == "{" and last == "}" or first == "[" and last == "]")
 end
 
--- `whole`: it is not only a piece of a message, and can be read.
+-- `whole`: it is not only a piece of a message, and can be read. `message_type` is nil unless a program chose it.
 local function show_payload(message_type, whole, tvb, at, size, pinfo, tree, root)
   if size == 0 then return end
   tree:add(fields["payload"], tvb(at, size))
   if not whole then return end
-  local dissector = programs:get_dissector(message_type) or looks_like_json(tvb, at, size) and json
+  local dissector = message_type and programs:get_dissector(message_type) or looks_like_json(tvb, at, size) and json
   if dissector then dissector:call(tvb(at, size):tvb(), pinfo, root) end
 end
 
 local function show_sealed(tvb, at, size, tree)
-  if size < 40 then
-    tree:add_proto_expert_info(malformed, "An encrypted payload has at least 40 bytes, this one has " .. size)
-    return
-  end
+  if size < 40 then return reject(tree, "An encrypted payload has at least 40 bytes, this one has " .. size) end
   tree:add(fields["frame.seal_start"], tvb(at, 16))
   tree:add(fields["frame.seal_counter"], tvb(at + 16, 8))
   if size > 40 then tree:add(fields["payload"], tvb(at + 24, size - 40)) end
   tree:add(fields["frame.seal_tag"], tvb(at + size - 16, 16))
 end
 
-local function show_extra(kind, flags, extra, tree)
-  local name = "frame.time_left_ms"
-  if kind == REFUSE then
-    name = "frame.refusal"
-  elseif (kind == ACKNOWLEDGEMENT or kind == ACCEPT) and extra:uint() ~= 0 then
-    name = "frame.understands"
-  elseif has(flags, 2) then
-    name = "frame.part"
-  elseif has(flags, 1) or (kind ~= PIECE and kind ~= OFFER) or extra:uint() == 0 then
-    return
+-- Returns a set of the frame's kind and its other traits, and the values of the fields on which they depend.
+local function traits_of(tvb, at, envelope_flags)
+  local function number(offset, bytes) return tvb(at + offset, bytes):uint() end
+  local kind, flags, tag, extra = number(0, 1) % 16, number(1, 1), number(2, 2), number(48, 4)
+  local is = {[kind] = true, message = kind == PIECE or kind == OFFER, unaddressed = number(20, 4) == 0}
+  local is_routed = is.message and has(envelope_flags, TO_CAPABILITY)
+  is.answer = (kind == ACKNOWLEDGEMENT or kind == ACCEPT) and not is.unaddressed
+  is.records, is.reply = is.message and flags == RECORDS, is.message and has(flags, REPLY)
+  is.chunk = is.message and has(flags, PART) and not is.records
+  is.timed = is.message and not is.reply and not is.chunk and extra ~= 0
+  is.aged, is.tagged = (is_routed or kind == OFFER) and number(16, 4) ~= 0, is_routed and number(24, 4) ~= 0
+  is.error = is.reply and has(flags, ERROR)
+  is.coded = is.error and tag >= 0x8000
+  is.invitation = kind == ACCEPT and number(44, 4) == 1
+  is.stand_in = kind == ACCEPT and not is.invitation and number(40, 4) ~= 0
+  is.busy, is.denied = kind == REFUSE and extra == BUSY, kind == REFUSE and (extra == NO_KEY or extra == DENIED)
+  is.queued = is.busy and tag == 1
+  return is, {kind = kind, flags = flags, tag = tag, extra = extra, offset = kind == PIECE and number(40, 4) or 0,
+    whole = number(44, 4), transfer = tostring(tvb(at + 32, 8):uint64())}
+end
+
+local function summary_of(is, f)
+  if is.message then
+    local what = is.reply and "reply" or (is.records or f.flags == SINGLE_RECORD) and "record"
+      or has(f.flags, ANSWER_WANTED) and not is.chunk and "request" or "message"
+    return kinds[f.kind] .. " of " .. what .. " " .. f.transfer
   end
-  tree:add(fields[name], extra):set_generated()
+  if is[ACKNOWLEDGEMENT] or f.kind >= AT_WORK then return kinds[f.kind] end
+  if is[CANCEL] and f.transfer == "0" then return f.whole > 0 and "introduction" or "challenge" end
+  local remark = is[REFUSE] and (refusals[f.extra] or "unknown reason") or is.invitation and "invitation"
+  return kinds[f.kind] .. ", transfer " .. f.transfer .. (remark and " (" .. remark .. ")" or "")
 end
 
 -- Returns a text for the list of packets. `option`: the kind of the option that belongs to a channel, if any.
 local function show_frame(tvb, at, size, envelope_flags, option, pinfo, parent, root)
   local tree = parent:add(fields["frame"], tvb(at, FRAME_BYTES))
-  show_header(frame, tvb, at, tree)
-  local kind, flags = tvb(at, 1):uint() % 16, tvb(at + 1, 1):uint()
-  local offset, whole = tvb(at + 40, 4):uint(), tvb(at + 44, 4):uint()
-  show_extra(kind, flags, tvb(at + 48, 4), tree)
-  local text = kinds[kind]
-  if kind == PIECE or kind == OFFER then
-    local is_request = has(flags, 8) and not has(flags, 2)
-    text = text .. (has(flags, 1) and " of reply " or is_request and " of request " or " of message ")
-      .. tostring(tvb(at + 32, 8):uint64())
-  elseif kind ~= ACKNOWLEDGEMENT and kind < AT_WORK then
-    text = text .. ", transfer " .. tostring(tvb(at + 32, 8):uint64())
-  end
-  if flags >= 128 then tree:add_proto_expert_info(malformed, "Flags that must be 0 are set") end
-
-  local sealed = tvb(at + 54, 2):uint() ~= 0 or has(envelope_flags, ENCRYPTED)
-  local message_type = tvb(at + 2, 2):uint()
+  local is, f = traits_of(tvb, at, envelope_flags)
+  local is_handshake = option == HELLO or option == WELCOME
+  show_header(frame, tvb, at, tree, is_handshake and {answer = is.answer, unaddressed = is.unaddressed} or is)
+  if has(f.flags, POST) and option ~= SEAL then reject(tree, "A post without a channel") end
+  if is[PIECE] and has(f.flags, MORE) and (is.reply or is.chunk) then reject(tree, "The flags do not fit together") end
+  local text, sealed = summary_of(is, f), tvb(at + 54, 2):uint() ~= 0 or has(envelope_flags, ENCRYPTED)
+  local message_type = is.message and not is.records and not is.error and f.tag or nil
+  local is_plain = not has(envelope_flags, COMPRESSED) and not (is.records and has(f.tag, 0x100))
   at, size = at + FRAME_BYTES, size - FRAME_BYTES
-  if option == HELLO or option == WELCOME then
+  if is_handshake then
     if size > 0 then parent:add(fields["handshake"], tvb(at, size)) end
     return option_kinds[option]
   elseif option == SEAL and has(envelope_flags, ENCRYPTED) then
     show_payload(message_type, false, tvb, at, size, pinfo, parent, root)
-    return text
   elseif sealed then
     show_sealed(tvb, at, size, tree)
-  elseif kind == ACKNOWLEDGEMENT and size >= 8 then
+  elseif is[ACKNOWLEDGEMENT] and size >= 8 then
     tree:add(fields["frame.ack_delay_us"], tvb(at, 4))
     tree:add(fields["frame.share"], tvb(at + 4, 4))
-  elseif kind == AT_WORK then
+  elseif is[AT_WORK] then
     for i = at, at + size - 8, 8 do tree:add(fields["frame.working"], tvb(i, 8)) end
-    if size % 8 ~= 0 then tree:add_proto_expert_info(malformed, "The list of transfers ends within a number") end
-  elseif kind == PIECE and size >= whole + FRAME_BYTES and tvb(at + whole, 1):uint() == 16 + PIECE then
-    show_payload(message_type, true, tvb, at, whole, pinfo, parent, root)
-    return text .. "; " .. show_frame(tvb, at + whole, size - whole, envelope_flags, option, pinfo, parent, root)
+    if size % 8 ~= 0 then reject(tree, "The list of transfers ends within a number") end
+  elseif is[PIECE] and size >= f.whole + FRAME_BYTES and tvb(at + f.whole, 1):uint() == 16 + PIECE then
+    show_payload(message_type, is_plain, tvb, at, f.whole, pinfo, parent, root)
+    return text .. "; " .. show_frame(tvb, at + f.whole, size - f.whole, envelope_flags, option, pinfo, parent, root)
   else
-    if (kind == PIECE or kind == OFFER) and offset + size > whole then
-      tree:add_proto_expert_info(malformed, "The piece ends behind the end of the message")
-    end
-    local all = offset == 0 and size == whole and not has(envelope_flags, COMPRESSED)
-    show_payload(message_type, all, tvb, at, size, pinfo, parent, root)
+    if is.message and f.offset + size > f.whole then reject(tree, "The piece ends behind the end of the message") end
+    show_payload(message_type, is_plain and f.offset == 0 and size == f.whole, tvb, at, size, pinfo, parent, root)
   end
-  if kind == PIECE and size < whole then text = text .. ", from byte " .. offset .. " of " .. whole end
+  if is[PIECE] and size < f.whole then text = text .. ", from byte " .. f.offset .. " of " .. f.whole end
   return text
 end
 
-local function show_trace(tvb, at, tree)
-  local flags, trace, parent = tvb(at + 2, 1), tvb(at + 8, 16), tvb(at + 24, 8)
-  tree:add(fields["option.trace_flags"], flags)
-  tree:add(fields["option.trace_id"], trace)
-  tree:add(fields["option.parent_id"], parent)
-  local function hex(range) return range:bytes():tohex(true) end
-  local text = table.concat({"00", hex(trace), hex(parent), hex(flags)}, "-")
-  tree:add(fields["option.traceparent"], tvb(at, 32), text):set_generated()
+local function show_traceparent(tvb, at, tree)
+  local function hex(offset, bytes) return "-" .. tvb(at + offset, bytes):bytes():tohex(true) end
+  tree:add(fields["option.traceparent"], tvb(at, 32), "00" .. hex(8, 16) .. hex(24, 8) .. hex(2, 1)):set_generated()
 end
 
 -- Returns the kind of the first option that belongs to a channel, if any.
@@ -450,25 +473,14 @@ local function show_options(tvb, stop, parent)
     if size == 0 or at + size > stop then break end
     local item = tree:add(fields["option.kind"], tvb(at, 1))
     item:add(fields["option.units"], tvb(at + 1, 1))
-    if kind == TRACE_STATE then
-      item:add(fields["option.tracestate"], tvb(at + 2, size - 2))
-    elseif kind == STAND_IN then
-      item:add(fields["option.stand_in"], tvb(at + 2, size - 2))
-    elseif option_kinds[kind] and size ~= ((kind == SEAL or kind == TRACE or kind == JOB) and 32 or 16) then
-      item:add_proto_expert_info(malformed, "The option has a wrong length")
-    elseif kind == JOB then
-      item:add(fields["option.attempt"], tvb(at + 4, 4))
-      item:add(fields["option.token"], tvb(at + 8, 8))
-      item:add(fields["option.job"], tvb(at + 16, 16))
-    elseif kind == TRACE then
-      show_trace(tvb, at, item)
-    elseif option_kinds[kind] then
-      first = first or kind
-      if kind ~= HELLO then item:add(fields["option.channel"], tvb(at + 4, 4)) end
-      if kind == SEAL then
-        item:add(fields["option.counter"], tvb(at + 8, 8))
-        item:add(fields["option.tag"], tvb(at + 16, 16))
-      end
+    if kind == TRACE_STATE or kind == STAND_IN then
+      item:add(fields[kind == STAND_IN and "option.stand_in" or "option.tracestate"], tvb(at + 2, size - 2))
+    elseif size ~= (option_bytes[kind] or size) then
+      reject(item, "The option has a wrong length")
+    else
+      show_header(option_rows, tvb, at, item, {[kind] = true, channel = kind == SEAL or kind == WELCOME})
+      if kind == TRACE then show_traceparent(tvb, at, item) end
+      if kind >= SEAL and kind <= WELCOME then first = first or kind end
     end
     at = at + size
   end
@@ -501,11 +513,8 @@ local function show_envelope(tvb, at, tree)
 end
 
 local function show_notice(tvb, at, size, tree)
-  if size < ENVELOPE_BYTES then
-    tree:add_proto_expert_info(malformed, "A notice has the 64 bytes of an envelope, this one has " .. size)
-  else
-    show_envelope(tvb, at, tree:add(fields["undelivered"], tvb(at, ENVELOPE_BYTES)))
-  end
+  if size < ENVELOPE_BYTES then return reject(tree, "A notice has 64 bytes of an envelope, this one has " .. size) end
+  show_envelope(tvb, at, tree:add(fields["undelivered"], tvb(at, ENVELOPE_BYTES)))
   return reasons[tvb(5, 1):uint()] or "unknown reason"
 end
 
@@ -514,28 +523,12 @@ local function show_by_type(type, tvb, at, size, pinfo, tree, root)
   if type == 0 then return show_data(tvb, at, size, option, pinfo, tree, root) end
   if payload_of[type] then return show_control(type, tvb, at, size, tree) end
   if type == NOTICE then return show_notice(tvb, at, size, tree) end
-  local value = tvb(10, 2)
-  if type == LOAD then
-    tree:add(fields["load"], value)
-    return tostring(value:uint())
-  elseif type == HEARTBEAT then
-    tree:add(fields["heartbeat.ticket"], tvb(16, 16))
-    if size > 0 then
-      tree:add(fields["heartbeat.report"], value)
-      tree:add(fields["heartbeat.interval_s"], tvb(52, 4))
-      return show_message("CallReport", tvb, at, size, tree) and "report of calls"
-    end
-    tree:add(fields["heartbeat.selectors"], value)
-  elseif type == HEARTBEAT_REPLY then
-    tree:add(fields["heartbeat.state"], value)
-    tree:add(fields["heartbeat.leaving"], value)
-    tree:add(fields["heartbeat.wait_ms"], tvb(52, 4))
-    return heartbeat_states[value:uint() % 256] or "unknown state"
-  elseif type == LINK_PROBE then
-    for _, name in ipairs({"hears_you", "stops", "ends", "answers_flow_probes", "interval_ms"}) do
-      tree:add(fields["link_probe." .. name], value)
-    end
-  end
+  local value, is_report = tvb(10, 2):uint(), type == HEARTBEAT and size > 0
+  show_header(envelope_meanings, tvb, 0, tree, {[type] = true, report = is_report,
+    renewal = type == HEARTBEAT and size == 0, terms = type == ECHO_REPLY and value == FRAME_MESSAGE_TYPE})
+  if type == LOAD then return tostring(value) end
+  if is_report then return show_message("CallReport", tvb, at, size, tree) and "report of calls" end
+  if type == HEARTBEAT_REPLY then return heartbeat_states[value % 256] or "unknown state" end
   if size > 0 then tree:add(fields["payload"], tvb(at, size)) end
   return ""
 end
@@ -546,12 +539,11 @@ local function check(tvb, tree)
   local start = tvb(0, 1):uint() % 16 * 16
   local size = tvb(6, 2):uint()
   if math.floor(tvb(0, 1):uint() / 16) ~= 1 then
-    tree:add_proto_expert_info(malformed, "Unknown version")
+    reject(tree, "Unknown version")
   elseif start < ENVELOPE_BYTES then
-    tree:add_proto_expert_info(malformed, "The header is shorter than 64 bytes")
+    reject(tree, "The header is shorter than 64 bytes")
   elseif start + size > sent then
-    tree:add_proto_expert_info(malformed, string.format(
-      "Header and payload have %d bytes, but the datagram has %d", start + size, sent))
+    reject(tree, string.format("Header and payload have %d bytes, but the datagram has %d", start + size, sent))
   elseif start + size > captured then
     tree:add_proto_expert_info(cut)
   else
@@ -574,8 +566,8 @@ function sluice.dissector(tvb, pinfo, root)
   local type = tvb(1, 1):uint()
   local info = types[type] or "unknown type " .. type
   pinfo.cols.info = info
-  if not types[type] then tree:add_proto_expert_info(malformed, "Unknown type") end
-  if tvb(2, 1):uint() >= 64 then tree:add_proto_expert_info(malformed, "Flags that must be 0 are set") end
+  if not types[type] then reject(tree, "Unknown type") end
+  if tvb(2, 1):uint() >= 64 then reject(tree, "Flags that must be 0 are set") end
   local at, size = check(tvb, tree)
   if not at then return end
   local text = show_by_type(type, tvb, at, size, pinfo, tree, root) or "malformed"

@@ -164,6 +164,47 @@ class DissectorTest(unittest.TestCase):
         head = FRAME.pack(0x10 | kind, 0, 42, 1, 1, 0, 0, 0, 1, 0, len(payload), extra, 128, changed.pop("key", 0))
         return datagram(payload=head + payload, message_type=0xffff, **changed)
 
+    def test_what_fields_mean_in_each_kind(self):
+        def frame(kind, flags=0, tag=0, transfer=1, offset=0, size=0, extra=0, payload=b"", options=b"", to=0):
+            head = FRAME.pack(0x10 | kind, flags, tag, 1, 1, 6, 0 if to else 9, 5 << 32 | 3, transfer, offset, size,
+                              extra, 128, 0)
+            plain = datagram(payload=head + payload, message_type=0xffff, flags=to, version=0x14 + len(options) // 16)
+            return plain[:64] + options + plain[64:]
+
+        seal = struct.pack(">BBHIQ", 1, 2, 0, 77, 5) + ID
+        rows = [  # None: the field must be absent.
+            (frame(3, 8, offset=7, size=1, extra=50, payload=b"x", to=1),
+             {"earlier_offers": 7, "time_left_ms": 50, "age": 6, "replica_tag": 5, "understands": 3}),
+            (frame(1, 38, tag=0x102, size=1, extra=50, payload=b"x"), {"batch": 1, "time_left_ms": 50, "part": None}),
+            (frame(1, 3, extra=4), {"part": 4, "time_left_ms": None, "age": None}),
+            (frame(1, 17, tag=0x8000 + 404), {"error_code": 404}),
+            (frame(1, 128, options=seal), {"flags.post": 1}),
+            (frame(2, tag=2, transfer=9000, offset=11, size=3, extra=255),
+             {"socket_drops": 2, "allowance": 9000, "queue_space": 11, "backlog": 3, "understands": 255}),
+            (frame(4, offset=1, size=1), {"invitation": 1, "drained": 1, "replica_tag": None}),
+            (frame(4, offset=77), {"invitation": 0, "drained": None, "replica_tag": 77}),
+            (frame(5, tag=1, offset=12, size=1, extra=1), {"busy": 1, "refused_packet": 12, "backlog": 6}),
+            (frame(5, tag=2, extra=10), {"denial": 2, "busy": None, "backlog": None}),
+            (frame(6, transfer=0, size=4, payload=b"name"), {"time_left_ms": None})]
+        for (_, expected), shown in zip(rows, map(values, dissect([data for data, _ in rows])), strict=True):
+            self.assertNotIn("_ws.expert", shown, expected)
+            got = {name: shown.get("sluice.frame." + name) for name in expected}
+            self.assertEqual({name: text and number(text) for name, text in got.items()}, expected)
+        wrong = [frame(1, offset=7, size=1, payload=b"x"), frame(3, size=1, payload=b"xx"), frame(1, 128), frame(1, 33)]
+        for data, shown in zip(wrong, map(values, dissect(wrong)), strict=True):
+            self.assertIn("sluice.malformed", shown, data.hex())
+
+    def test_every_option_has_a_name(self):
+        text = re.search("enum class OptionKind .*?};", (WIRE / "options.hpp").read_text(encoding="utf-8"), re.S)[0]
+        kinds = [int(kind) for kind in re.findall(r"k\w+ = (\d+),", text)]
+        for fields in dissect([datagram(version=0x15) + bytes([kind, 1]) + bytes(14) for kind in kinds]):
+            self.assertNotIn("Unknown", next(text for name, _, text in fields if name == "sluice.option.kind"))
+
+    def test_terms_of_the_router(self):
+        [shown] = map(values, dissect([datagram(8, message_type=0xffff, sequence=1 << 17 | 9000)]))
+        self.assertEqual([number(shown["sluice.terms." + name]) for name in ("mtu", "no_rules", "no_rate_limit")],
+                         [9000, 0, 1])
+
     def test_control_messages(self):
         proto = Proto()
         requests = {1: "Register", 3: "Unregister", 4: "Resolve"}
