@@ -2,15 +2,26 @@
 
 import {ask, link} from './api.js';
 import {h} from './dom.js';
-import {counted, duration} from './format.js';
+import {counted, duration, number} from './format.js';
 import {localPlace} from './hosts.js';
 import {agentLink, empty, facts, field, head, panel, reach, table, tenantField} from './parts.js';
 
 const PAGE = 200;
+const CAPABILITIES_NAMED = 3;
 const WHOLE_NAME_OR_ID = /^([\w.:-]+\/){3}[\w.:-]+$|^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/i;
 
-const capabilityLinks = ({capabilities, tenant}) => h('span.chips', capabilities.map((address) =>
-  h('a.chip', {href: link('capabilities', {address, tenant})}, address)));
+const byName = (a, b) => a.localeCompare(b, 'en', {numeric: true});
+const capabilityLinks = (addresses, tenant) => addresses.map((address) =>
+  h('a.chip', {href: link('capabilities', {address, tenant}), title: address}, address));
+
+// An MCP server and a status such as status:draining say more about an agent than any one of its functions.
+function firstCapabilities({capabilities, tenant, name, id}) {
+  const isPlain = (address) => !/^(mcp\/|status:)/.test(address);
+  const first = capabilities.toSorted((a, b) => isPlain(a) - isPlain(b)).slice(0, CAPABILITIES_NAMED);
+  const rest = capabilities.length - first.length;
+  return h('span.chips.few', capabilityLinks(first, tenant),
+    rest > 0 && h('a.more', {href: link('agents', {agent: name || id})}, `and ${number(rest)} more`));
+}
 
 function originOf(agent) {
   if (agent.standby) return 'standby';
@@ -21,12 +32,14 @@ const endpointOf = (agent, status) => localPlace(status, agent.port) ?? agent.en
 
 function agentTable(list, tenants, status) {
   const names = new Map(tenants.map(({id, name}) => [id, name]));
-  const sorted = list.toSorted((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}));
+  const sorted = list.toSorted((a, b) => byName(a.name, b.name));
   return table(['Agent', 'State', 'Tenant?', 'Origin?', 'Endpoint?', '>Lease left?', 'Capabilities?'],
     sorted.map((agent) => [
-      agentLink(agent.name, agent.id), reach(agent.reachability), names.get(agent.tenant) || agent.tenant,
-      originOf(agent), endpointOf(agent, status), agent.lease_left_ns > 0 ? duration(agent.lease_left_ns) : '–',
-      capabilityLinks(agent),
+      [agentLink(agent.name, agent.id), agent.capabilities.length > 0 &&
+        h('small.narrow', counted(agent.capabilities.length, 'capability', 'capabilities'))],
+      reach(agent.reachability), names.get(agent.tenant) || agent.tenant,
+      originOf(agent), h('span.whole', endpointOf(agent, status)),
+      agent.lease_left_ns > 0 ? duration(agent.lease_left_ns) : '–', firstCapabilities(agent),
     ]));
 }
 
@@ -78,23 +91,34 @@ function agentFacts(agent, status) {
   const {name, reachability, capabilities, standby, standby_in_use: inUse, lease_s: lease, moves, ...rest} = agent;
   return facts({
     name, state: reach(reachability), ...rest, endpoint: endpointOf(agent, status),
-    capabilities: capabilities.length > 0 ? capabilityLinks(agent) : null,
+    capabilities: capabilities.length || null,
     ...lease > 0 && {lease: `${lease} s`, moves}, ...standby && {standby: inUse ? 'in use' : 'waiting'},
   });
+}
+
+function capabilityList({capabilities, tenant}, text = '') {
+  const found = capabilities.filter((address) => address.toLowerCase().includes(text.toLowerCase()));
+  return found.length === 0 ? empty('No capability matches') :
+    h('div.chips.columns', capabilityLinks(found.sort(byName), tenant));
 }
 
 function details(page) {
   const name = page.values.agent;
   const about = panel('Agent');
   const route = panel('Route at this router');
+  const offers = panel('Capabilities', {kind: '.wide', aside: h('div.fields.inline', {role: 'search'},
+    field(page, 'offer', 'Capability', {type: 'search', maxlength: 255, placeholder: 'Capability'}))});
+  offers.element.hidden = true;
   return {
     content: [head(name, h('a', {href: link('agents')}, 'All agents')),
-      h('div.grid.data', about.element, route.element)],
+      h('div.grid.data', about.element, route.element, offers.element)],
     async refresh(wanted) {
       const [agent, way] = await Promise.all([ask('agent/show', {agent: name}), ask('route/lookup', {name})]);
       if (!wanted()) return;
       const status = page.live.status.answer;
       about.show(agent, (answer) => agentFacts(answer, status));
+      offers.element.hidden = !(agent.answer?.capabilities.length > 0);
+      if (agent.answer) offers.say(capabilityList(agent.answer, page.values.offer));
       route.show(way, ({kind, reason, udp_port: port, adjacency}) => {
         const place = localPlace(status, adjacency?.port);
         return facts({kind, reason,

@@ -9,9 +9,15 @@ const LIMIT = 100;
 const TONES = new Map([['waiting', 'quiet'], ['running', 'good'], ['done', 'good'], ['failed', 'fail'],
   ['cancelled', 'quiet']]);
 
-const stateOf = (job) => state(TONES.get(job.state) ?? 'quiet', job.state);
+// The daemon gives the same obstacle for a job that is delayed and for one in backoff.
+const isNotDue = (job) => job.obstacle === 'it is not due yet';
+const isRetrying = (job) => isNotDue(job) && job.attempt > 0 && job.error;
+const stateOf = (job) =>
+  (isRetrying(job) ? state('warn', 'retrying') : state(TONES.get(job.state) ?? 'quiet', job.state));
+const obstacleOf = (job, nowNs) => (!isNotDue(job) ? job.obstacle : h('span', {title: time(job.due_ns)},
+  `${isRetrying(job) ? 'its next attempt' : 'it'} is due in ${duration(Math.max(job.due_ns - nowNs, 1e9))}`));
 const errorOf = (error) => error && h('code', error.code > 0 && `code ${error.code}: `, error.text);
-const timeOf = (ns) => (ns ? time(ns) : '–');
+const timeOf = (ns) => (ns ? time(ns).split(/ (.*)/, 2).map((part) => [h('span.whole', part), ' ']) : '–');
 
 function stateField(page) {
   const select = h('select', {name: 'state'}, h('option', {value: ''}, 'All'),
@@ -21,10 +27,12 @@ function stateField(page) {
   return h('label.field.narrow', h('span', 'State'), select);
 }
 
-function jobTable({jobs: rows, more, paused = []}, values) {
+function jobTable({jobs: rows, more, paused = []}, values, nowNs) {
   const cells = (job) => [
-    [h('a.name', {href: link('jobs', {...values, id: job.id})}, job.id), h('small', job.key)],
-    [stateOf(job), h('small', job.obstacle)], [job.to, h('small', `from ${job.service}`)], timeOf(job.submitted_ns),
+    [h('a.name', {href: link('jobs', {...values, id: job.id})}, job.id), h('small', job.key),
+      h('small.narrow', `to ${job.to}`)],
+    [stateOf(job), h('small', obstacleOf(job, nowNs))],
+    [h('span.name', job.to), h('small', `from ${job.service}`)], timeOf(job.submitted_ns),
     number(job.attempt), errorOf(job.error),
   ];
   return [
@@ -35,16 +43,17 @@ function jobTable({jobs: rows, more, paused = []}, values) {
   ];
 }
 
-function jobDetails({jobs: [job]}) {
+function jobDetails({jobs: [job]}, nowNs) {
   if (!job) return empty('This tenant has no such job');
-  const {history = [], obstacle = null, bytes = null, ends_ns: expires, error, ...rest} = job;
+  const {history = [], obstacle, bytes = null, ends_ns: expires, error, ...rest} = job;
   const cells = ({attempt, worker, started_ns: started, ended_ns: ended, error: failure}) => [
-    number(attempt), worker || '–', timeOf(started), started && ended ? duration(ended - started) : '–',
+    number(attempt), h('span.name', worker || '–'), timeOf(started),
+    started && ended ? duration(ended - started) : '–',
     errorOf(failure) ?? (ended ? 'done' : 'running'),
   ];
   return [
-    facts({...rest, state: stateOf(job), expires_ns: expires, size_bytes: bytes, waits_because: obstacle,
-      last_error: errorOf(error)}),
+    facts({...rest, state: stateOf(job), expires_ns: expires, size_bytes: bytes,
+      waits_because: obstacle ? obstacleOf(job, nowNs) : null, last_error: errorOf(error)}),
     history.length > 0 && table(['>Attempt', 'Worker', 'Started?', '>Duration?', 'Outcome'], history.map(cells)),
   ];
 }
@@ -67,9 +76,10 @@ export function jobs(page) {
         ask('job/list', {...values, limit: LIMIT}), id && ask('job/show', {id, tenant: values.tenant})]);
       if (!wanted()) return;
       chooser.show(tenants);
-      list.show(all, (answer) => jobTable(answer, values));
+      const nowNs = page.live.status.answer.now_ns;
+      list.show(all, (answer) => jobTable(answer, values, nowNs));
       details.element.hidden = !id;
-      if (id) details.show(one, jobDetails);
+      if (id) details.show(one, (answer) => jobDetails(answer, nowNs));
     },
   };
 }

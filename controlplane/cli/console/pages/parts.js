@@ -64,7 +64,7 @@ export const tile = (label, value, note, {href, tone, noteTone} = {}) =>
 export const gauge = (label, text, share) =>
   h('div.gauge', h('span', label), h('span.figure', text), share !== undefined && meter(share, label));
 
-// A heading that begins with '>' is aligned to the right; a column whose heading ends with '?' is left out on phones.
+// A heading that begins with '>' is aligned to the right. A narrow table omits columns whose heading ends with '?'.
 export function table(headings, rows) {
   const kinds = headings.map((text) => (text.startsWith('>') ? '.right' : '') + (text.endsWith('?') ? '.extra' : ''));
   return h('div.scroll', h('table',

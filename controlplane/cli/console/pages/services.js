@@ -7,18 +7,20 @@ import {
   toneOfShare,
 } from './calls.js';
 import {h, patch} from './dom.js';
-import {latency, number, percent, scaled, sum} from './format.js';
+import {latency, number, percent, scaled} from './format.js';
 import {inTrouble, isInactive, keyOf} from './graph.js';
 import {empty, field, panel, table, tenantField, tile} from './parts.js';
 import {coverage, gateways, mcpServers, passes} from './surroundings.js';
+import {totalsOf} from './totals.js';
 import {verdict, waiting} from './verdict.js';
 
 const ROWS_AT_FIRST = 15;
+const IDLE_ROWS_PER_PROGRAM = 3;
 const CALLERS_NAMED = 3;
 
 function tiles({services: rows, more, coverage: {window_s: seconds}}) {
   const troubled = rows.filter(inTrouble);
-  const all = {calls: sum(rows.map((row) => row.recent.calls)), errors: sum(rows.map((row) => row.recent.errors))};
+  const all = totalsOf(rows);
   // Clients of sluice/jobs wait for results with long polls.
   const [slowest] = rows.filter((row) => row.recent.taken && row.health !== 'missing' && row.name !== 'sluice/jobs')
     .sort((a, b) => b.recent.taken.p99_ns - a.recent.taken.p99_ns);
@@ -30,8 +32,7 @@ function tiles({services: rows, more, coverage: {window_s: seconds}}) {
     tile('Services', `${number(rows.length)}${more ? '+' : ''}`,
       troubled.length > 0 ? unhealthy : idle > 0 ? `${number(idle)} idle` : 'none unhealthy',
       {noteTone: troubled.length > 0 && healthOf(troubled[0]).tone}),
-    tile('Calls', scaled(sum(rows.map((row) => row.calls_per_second))),
-      more ? `per second, to these ${number(rows.length)}` : 'per second'),
+    tile('Calls', scaled(all.calls_per_second), more ? `per second, to these ${number(rows.length)}` : 'per second'),
     tile('Errors', all.calls > 0 ? percent(errorRate(all)) : '–', `${number(all.errors)} in the last ${seconds} s`,
       {tone: toneOfShare(errorRate(all)), href: all.errors > 0 && addressOf(mostFailed)}),
     tile('Slowest, p99', slowest ? latency(slowest.recent.taken.p99_ns) : '–', slowest?.name ?? 'no calls',
@@ -46,8 +47,19 @@ function callersOf({callers}) {
   rest > 0 && h('small', `+${rest}`));
 }
 
+// The idle services of one program must not displace all other programs.
+function firstRows(rows) {
+  if (rows.length <= ROWS_AT_FIRST) return rows;
+  const idle = new Map();
+  return rows.filter((row) => {
+    if (row.health !== 'idle' || row.has_jobs || row.served_by.length === 0) return true;
+    const key = `${row.tenant} ${row.served_by}`;
+    return idle.set(key, (idle.get(key) ?? 0) + 1).get(key) <= IDLE_ROWS_PER_PROGRAM;
+  }).slice(0, ROWS_AT_FIRST);
+}
+
 function serviceTable(rows, inactive, isPart, page) {
-  const shown = page.values.rows === 'all' || page.values.inactive ? rows : rows.slice(0, ROWS_AT_FIRST);
+  const shown = page.values.rows === 'all' || page.values.inactive ? rows : firstRows(rows);
   const withTenant = new Set(rows.map((row) => row.tenant)).size > 1;
   const remark = (row) => [withTenant && `tenant ${row.tenant_name || row.tenant}`, kindOf(row)].filter(Boolean);
   return [

@@ -8,6 +8,7 @@ const load = (name) => import(`data:text/javascript,${encodeURIComponent(
   readFileSync(new URL(`../../../../controlplane/cli/console/pages/${name}`, import.meta.url), 'utf8'))}`);
 const {graphOf, isInactive, keyOf, neighbours} = await load('graph.js');
 const {reworded, withoutSocket} = await load('format.js');
+const {totalsOf} = await load('totals.js');
 const {layOut} = await load('layout.js');
 
 const row = (name, servedBy, callers, more = {}) => ({
@@ -98,4 +99,26 @@ test('panels omit the socket, however it is quoted', () => {
 test('capabilities have replicas, and bonds have members', () => {
   assert.equal(reworded('capability has no available member'), 'capability has no available replica');
   assert.equal(reworded('member eth1 has no link'), 'member eth1 has no link');
+});
+
+// `callers` maps each name to its calls, of which half have failed.
+function called(name, program, callers, more = {}) {
+  const figures = (calls) => ({calls, errors: calls / 2, calls_per_second: calls / 4});
+  const all = figures(Object.values(callers).reduce((a, b) => a + b));
+  return row(name, [program], [], {
+    recent: all, calls_per_second: all.calls_per_second, tools: name.startsWith('mcp/') ? 1 : 0,
+    callers: Object.entries(callers).map(([caller, calls]) => ({name: caller, ...figures(calls)})), ...more,
+  });
+}
+
+test('a tool call counts once in the totals', () => {
+  const app = [called('mcp/shop', 'shop', {host: 12}), called('shop/price', 'shop', {host: 8, web: 100}),
+    called('shop', 'shop', {host: 2})];
+  assert.deepEqual(totalsOf(app), {calls: 112, errors: 56, calls_per_second: 28});
+  const callsWith = (...rest) => totalsOf([called('mcp/shop', 'shop', {host: 12}), called(...rest)]).calls;
+  assert.equal(callsWith('shop/price', 'shop', {host: 20}), 20, 'the caller also calls the function directly');
+  assert.equal(callsWith('shop/price', 'shop', {'(other)': 12}), 12);
+  assert.equal(callsWith('shop/price', 'unrelated', {host: 8}), 20);
+  assert.equal(callsWith('shop/price', 'shop', {host: 8}, {tenant: 2}), 20);
+  assert.equal(callsWith('shopping/price', 'shop', {host: 8}), 20);
 });
