@@ -24,6 +24,7 @@ inline constexpr Option kServiceListOptions[] = {
     {"prefix", "TEXT", Form::kValue, Kind::kPattern,
      "only services whose names begin with this text"},
     {"limit", "N", Form::kValue, Kind::kCount, "show this many services, at most 1000", "100"},
+    {"all", "", Form::kFlag, Kind::kText, "list every idle service, also on a terminal"},
     kWatch,
     kSamples};
 inline constexpr Option kServiceShowOptions[] = {kOfCallers, kWatch, kSamples};

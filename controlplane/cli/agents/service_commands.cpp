@@ -2,7 +2,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "controlplane/cli/shell/context.hpp"
@@ -16,6 +18,7 @@ namespace {
 
 constexpr int kNamesInCell = 2;
 constexpr int kProblemsSpelledOut = 20;
+constexpr std::uint64_t kIdleRowsPerProgram = 3;
 
 std::string rate_text(double per_second) {
   if (per_second <= 0) return "0";
@@ -117,12 +120,42 @@ std::string what_is_left_out(const api::CallCoverage& coverage, const Paint& pai
   return text;
 }
 
-std::string render_list(const api::ListServicesReply& reply, const Paint& paint) {
+// Chooses the idle services to leave out, because one program may offer hundreds.
+class IdleRows {
+ public:
+  // Returns whether to omit the row.
+  bool omits(const api::ServiceRow& row) {
+    if (row.health() != api::HEALTH_IDLE || !row.problem().empty() || row.has_jobs() ||
+        row.served_by().empty())
+      return false;
+    const std::string programs = fmt::format("{}", fmt::join(row.served_by(), ", "));
+    return ++counts_[{row.tenant(), programs}] > kIdleRowsPerProgram;
+  }
+
+  // `is_partial` says that the router has more services than it has listed.
+  std::string summary(bool is_partial) const {
+    std::string text;
+    for (const auto& [key, count] : counts_) {
+      if (count <= kIdleRowsPerProgram) continue;
+      text += fmt::format("{} has {}{}; add --all to list them\n", printable(key.second),
+                          is_partial ? "at least " : "",
+                          counted(count - kIdleRowsPerProgram, "more idle service"));
+    }
+    return text;
+  }
+
+ private:
+  std::map<std::pair<std::uint32_t, std::string>, std::uint64_t> counts_;  // by tenant and programs
+};
+
+std::string render_list(const api::ListServicesReply& reply, const Paint& paint, bool is_brief) {
   Table table({"SERVICE", "TENANT", "HEALTH", ">REPLICAS", ">CALLS/S", ">FAILED", ">ERRORS", ">P50",
                ">P99", ">WAITED P99", "CALLERS"});
   std::string problems;
   int troubled = 0;
+  IdleRows idle;
   for (const auto& row : reply.services()) {
+    if (is_brief && idle.omits(row)) continue;
     const api::CallFigures& recent = row.recent();
     table.row(
         {name_of(row), tenant_of(row),
@@ -139,7 +172,7 @@ std::string render_list(const api::ListServicesReply& reply, const Paint& paint)
   if (troubled > kProblemsSpelledOut)
     problems += fmt::format("and {} more\n", troubled - kProblemsSpelledOut);
   return (table.empty() ? "found no service that has replicas or calls\n" : table.text(paint)) +
-         problems +
+         problems + idle.summary(reply.more()) +
          (reply.more() ? "there are more services; raise --limit, or use --prefix\n" : "") +
          what_is_left_out(reply.coverage(), paint);
 }
@@ -253,8 +286,8 @@ std::string render_shown(const api::ShowServiceReply& reply, const Paint& paint)
   return left_out.empty() ? text : text + "\n" + left_out;
 }
 
-template <class Request, class Reply>
-Outcome ask(Context& c, Request request, std::string (*render)(const Reply&, const Paint&)) {
+template <class Reply, class Request, class Render>
+Outcome ask(Context& c, Request request, const Render& render) {
   request.set_filter_tenant(c.args.has("tenant"));
   request.set_tenant(static_cast<std::uint32_t>(c.args.number("tenant")));
   return watch(c, request, [&](const Reply& reply) {
@@ -273,13 +306,18 @@ Outcome service_list(Context& c) {
   api::ListServicesRequest request;
   request.set_prefix(c.args.text("prefix"));
   request.set_limit(static_cast<std::uint32_t>(c.args.number("limit")));
-  return service_calls::ask(c, request, service_calls::render_list);
+  // Scripts get every row.
+  const bool is_brief = c.environment.terminal && !c.args.has("all") && request.prefix().empty();
+  return service_calls::ask<api::ListServicesReply>(
+      c, request, [&](const api::ListServicesReply& reply, const Paint& paint) {
+        return service_calls::render_list(reply, paint, is_brief);
+      });
 }
 
 Outcome service_show(Context& c) {
   api::ShowServiceRequest request;
   request.set_name(c.args.text("SERVICE"));
-  return service_calls::ask(c, request, service_calls::render_shown);
+  return service_calls::ask<api::ShowServiceReply>(c, request, service_calls::render_shown);
 }
 
 }  // namespace sluice::cli

@@ -16,6 +16,12 @@ std::string time_or_nothing(std::uint64_t ms) {
   return ms != 0 ? time_text(ms * kNsPerMs) : "";
 }
 
+// The daemon gives the same obstacle for a job that is delayed and for one in backoff.
+std::string obstacle_text(const job_client::JobStatus& job) {
+  const bool is_retrying = job.obstacle == "it is not due yet" && job.attempt != 0 && job.error;
+  return is_retrying ? "it is retrying at " + time_or_nothing(job.due_ms) : printable(job.obstacle);
+}
+
 std::string history_text(std::span<const job_client::AttemptStatus> history, const Paint& paint) {
   if (history.empty()) return {};
   Table table({">ATTEMPT", "STARTED", "ENDED", "WORKER", "OUTCOME"});
@@ -46,7 +52,7 @@ std::string status_text(const job_client::JobStatus& job, const Paint& paint) {
   Fields fields;
   fields.add("id", printable(job.id));
   fields.add("state", painted_state(job.state, paint));
-  if (!job.obstacle.empty()) fields.add("because", printable(job.obstacle));
+  if (!job.obstacle.empty()) fields.add("because", obstacle_text(job));
   fields.add("to", printable(job.to));
   fields.add("submitter", printable(job.service));
   if (!job.pass.empty()) fields.add("pass", printable(job.pass));
@@ -69,7 +75,7 @@ std::string table_text(std::span<const job_client::JobStatus> all, const Paint& 
     table.row({printable(job.id), painted_state(job.state, paint), printable(job.to),
                printable(job.service), std::to_string(job.attempt), time_or_nothing(job.due_ms),
                job.error ? agentlib::shortened(failure_text(*job.error), kErrorBytes) : "",
-               agentlib::shortened(printable(job.key), kKeyBytes), printable(job.obstacle)});
+               agentlib::shortened(printable(job.key), kKeyBytes), obstacle_text(job)});
   }
   for (const char* heading : {"DUE", "LAST ERROR", "KEY", "BECAUSE"})
     table.drop_if_empty(heading);

@@ -199,7 +199,7 @@ Findings examine(const Context& c) {
 std::string render(const Findings& findings, const Paint& paint) {
   std::string text;
   std::size_t passed = 0;
-  for (const auto& f : findings) {
+  for (const auto& f : without_repetitions(findings)) {
     if (f.severity == Severity::kGood) {
       ++passed;
       continue;
@@ -228,6 +228,18 @@ std::string_view label(Severity severity) noexcept {
 bool is_wrong(const Findings& findings) noexcept {
   return std::ranges::any_of(findings,
                              [](const auto& f) { return f.severity <= Severity::kHarms; });
+}
+
+Findings without_repetitions(const Findings& findings) {
+  Findings kept = findings;
+  std::erase_if(kept, [&](const Finding& note) {
+    const auto repeats = [&](const Finding& own) {
+      return own.name != note.name && own.service == note.service && own.tenant == note.tenant &&
+             own.message.starts_with("is affected by ");
+    };
+    return note.name == "service_affected" && std::ranges::any_of(findings, repeats);
+  });
+  return kept;
 }
 
 void write_problems(JsonWriter& json, const Findings& findings) {

@@ -20,6 +20,9 @@ using health::Severity;
 std::string_view label(Severity severity) noexcept;
 // Whether any finding has severity kStops or kHarms.
 bool is_wrong(const Findings& findings) noexcept;
+// Returns the findings to print as text. This omits the note that a service is affected, if the
+// service's own problem already says so.
+Findings without_repetitions(const Findings& findings);
 // Writes the member "problems": a list with an object for each finding except PASS.
 void write_problems(JsonWriter& json, const Findings& findings);
 

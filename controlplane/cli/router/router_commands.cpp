@@ -174,7 +174,7 @@ std::string where_messages_come(const api::StatusReply& s) {
 std::string render(const api::StatusReply& s, const Findings& problems,
                    const std::vector<std::string>& notices, const Paint& paint) {
   Fields fields;
-  for (const auto& p : problems) {
+  for (const auto& p : without_repetitions(problems)) {
     const auto text = reworded(fmt::format("{}: {}", p.check, p.message));
     fields.add("problem", p.severity == Severity::kStops ? paint.bad(text) : paint.warn(text));
     if (!p.remedy.empty()) fields.add("", reworded(p.remedy));

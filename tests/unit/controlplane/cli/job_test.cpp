@@ -45,6 +45,19 @@ TEST(JobCommand, PrintsStatusesWithoutControlCharacters) {
   expect_golden("job-show.json", json.end_array().take());
 }
 
+TEST(JobCommand, SaysWhenAJobInBackoffIsRetried) {
+  job_client::JobStatus status{.state = "waiting", .due_ms = 1'795'168'801'000};
+  status.obstacle = "it is not due yet";
+  EXPECT_TRUE(job::status_text(status, Paint()).contains(status.obstacle));
+  status.attempt = 8;
+  status.error = agentlib::Failure{.code = 500};
+  const std::string retry = "it is retrying at " + time_text(status.due_ms * 1'000'000);
+  EXPECT_TRUE(job::status_text(status, Paint()).contains(retry));
+  EXPECT_TRUE(job::table_text({&status, 1}, Paint()).contains(retry));
+  status.obstacle = "its destination is paused";
+  EXPECT_TRUE(job::status_text(status, Paint()).contains(status.obstacle));
+}
+
 TEST(JobCommand, RejectsWrongUsageBeforeItConnects) {
   const std::vector<std::pair<std::vector<std::string>, std::string>> rows = {
       {{"job", "delete"}, "either by their ids"},
