@@ -92,6 +92,17 @@ sed -i 's|/jobs$|:6433,127.0.0.1:6432/jobs|' "$work/database"
 start_jobs j
 is "jobs work through the writable PgBouncer" "$(result_of "$(job submit @work --data 'echo pooled')")" pooled
 stop j
+
+# By default, PgBouncer passes a session's settings on to the next client, and pg_restore empties the search path.
+pooled_sessions=kept start_pgbouncer 6434
+echo postgresql://jobs@127.0.0.1:6434/jobs >"$work/database"
+"$postgres_bin/pg_dump" -Fc "$(<"$work/database")" >"$work/dump"
+"$postgres_bin/pg_restore" --clean -d "$(<"$work/database")" "$work/dump"
+check "pg_restore has changed the pooled connection" \
+  prints '' "$postgres_bin/psql" -XAtq "$(<"$work/database")" -c 'SHOW search_path'
+start_jobs j
+is "jobs work on that connection" "$(result_of "$(job submit @work --data 'echo dumped')")" dumped
+stop j
 for port in 5432 6432; do
   check "the unit tests pass at port $port" env "SLUICE_TEST_POSTGRES=postgresql://jobs@127.0.0.1:$port/jobs" \
     "$build/tests/unit/controlplane/jobs/jobs_test" --gtest_brief=1

@@ -33,12 +33,13 @@ create_postgres() {
 }
 
 # start_pgbouncer [PORT [USER]]: listens on PORT, by default 6432, and connects as USER, by default the client's user.
-# The server connection is reset after each transaction, so no session state can help.
+# The server connection is reset after each transaction, so no session state can help, unless pooled_sessions=kept.
 start_pgbouncer() {
-  local name=pgbouncer${1:-}
+  local name=pgbouncer${1:-} resets=1
+  [ "${pooled_sessions:-}" != kept ] || resets=0
   echo '"jobs" ""' >"$work/pgbouncer.users"
   printf '%s\n' '[databases]' "jobs = host=127.0.0.1${2:+ user=$2}" '[pgbouncer]' 'listen_addr = 127.0.0.1' \
-    "listen_port = ${1:-6432}" 'unix_socket_dir =' 'pool_mode = transaction' 'server_reset_query_always = 1' \
+    "listen_port = ${1:-6432}" 'unix_socket_dir =' 'pool_mode = transaction' "server_reset_query_always = $resets" \
     'auth_type = trust' "auth_file = $work/pgbouncer.users" >"$work/$name.ini"
   start "$name" "${as_postgres[@]}" /usr/sbin/pgbouncer "$work/$name.ini"
   wait_for logged "$name" 'process up'
