@@ -19,16 +19,23 @@ void CacheLeases::grant(std::uint16_t tenant, const Id& publisher, const SmallFi
   lease.send = std::move(send);
 }
 
-void CacheLeases::grant_router(std::uint16_t tenant, std::uint32_t router, std::uint64_t now_ns) {
-  tenants_[tenant].routers[router] = now_ns + kLeaseNs;
+void CacheLeases::grant_router(std::uint16_t tenant, std::uint32_t router, const SmallFilter& asked,
+                               std::uint64_t now_ns) {
+  RouterLease& lease = tenants_[tenant].routers[router];
+  if (now_ns >= lease.asked_since_ns + kLeaseNs) {
+    lease.asked_before = std::exchange(lease.asked, {});
+    lease.asked_since_ns = now_ns;
+  }
+  lease.until_ns = now_ns + kLeaseNs;
+  lease.asked.add(asked);
 }
 
 void CacheLeases::recall(std::uint16_t tenant, const SmallFilter& changed, Done done) {
   Recalls& recalls = tenants_[tenant].of_routers;
-  for (const auto& [router, until_ns] : tenants_[tenant].routers) {
-    if (changed == SmallFilter()) break;
+  for (const auto& [router, lease] : tenants_[tenant].routers) {
+    if (!lease.asked.overlaps(changed) && !lease.asked_before.overlaps(changed)) continue;
     const std::uint64_t number = next_number(tenant);
-    recalls.open[number] = {until_ns};
+    recalls.open[number] = {lease.until_ns};
     finder_->recall(router, tenant, changed, [this, tenant, number] {
       tenants_[tenant].of_routers.open.erase(number);
       tenants_[tenant].of_routers.confirm();
@@ -77,7 +84,7 @@ void CacheLeases::tick(std::uint64_t now_ns) {
   const auto has_expired = [now_ns](const auto& lease) { return now_ns >= lease.second.until_ns; };
   for (auto& [id, tenant] : tenants_) {
     std::erase_if(tenant.publishers, has_expired);
-    std::erase_if(tenant.routers, [now_ns](const auto& router) { return now_ns >= router.second; });
+    std::erase_if(tenant.routers, has_expired);
     for (Recalls* recalls : {&tenant.of_publishers, &tenant.of_routers}) {
       std::erase_if(recalls->open, has_expired);
       recalls->confirm();

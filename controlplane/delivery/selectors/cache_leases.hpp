@@ -31,7 +31,8 @@ class CacheLeases {
   // `tenant` is always that of the subscribers, and the filters contain ids of selectors.
   void grant(std::uint16_t tenant, const Id& publisher, const SmallFilter& asked, SendRecall send,
              std::uint64_t now_ns);
-  void grant_router(std::uint16_t tenant, std::uint32_t router, std::uint64_t now_ns);
+  void grant_router(std::uint16_t tenant, std::uint32_t router, const SmallFilter& asked,
+                    std::uint64_t now_ns);
   // Ends the affected leases in the whole cluster. Can call `done` before it returns.
   void recall(std::uint16_t tenant, const SmallFilter& changed, Done done);
   // Like recall(), for a change at another router.
@@ -49,6 +50,13 @@ class CacheLeases {
     SmallFilter asked = {};
     SendRecall send = nullptr;
   };
+  // A busy router's lease never ends, so its values are forgotten in generations instead.
+  struct RouterLease {
+    std::uint64_t until_ns = 0;
+    SmallFilter asked = {};
+    std::uint64_t asked_since_ns = 0;
+    SmallFilter asked_before = {};
+  };
   // A change also waits for all earlier recalls, whose leases it may affect too.
   struct Recalls {
     std::map<std::uint64_t, Lease> open;                 // by number
@@ -58,7 +66,7 @@ class CacheLeases {
   };
   struct Tenant {
     std::map<Id, Lease> publishers;
-    std::map<std::uint32_t, std::uint64_t> routers;  // with the ends of their leases
+    std::map<std::uint32_t, RouterLease> routers;
     // These are separate, or two routers with simultaneous changes would wait for each other.
     Recalls of_publishers;
     Recalls of_routers;

@@ -10,6 +10,16 @@
 namespace sluice::controlplane {
 namespace {
 
+struct OtherRouter final : SelectorFinder {
+  void find_selectors(const SoughtSelectors& /*sought*/,
+                      std::function<void(FoundSelectors)> /*done*/) override {}
+  void recall(std::uint32_t /*router*/, std::uint16_t /*tenant*/, const SmallFilter& /*changed*/,
+              const std::function<void()>& done) override {
+    answer = done;
+  }
+  std::function<void()> answer;
+};
+
 class CacheLeasesTest : public SelectorsTest {
  protected:
   CacheLeasesTest() {
@@ -91,22 +101,48 @@ TEST_F(CacheLeasesTest, ARemovedSubscriberIsRecalledButNotAnotherTenantsChange) 
 }
 
 TEST_F(CacheLeasesTest, AnotherRouterIsAwaitedButNotByItsOwnChange) {
-  struct OtherRouter final : SelectorFinder {
-    void find_selectors(const SoughtSelectors& /*sought*/,
-                        std::function<void(FoundSelectors)> /*done*/) override {}
-    void recall(std::uint32_t /*router*/, std::uint16_t /*tenant*/, const SmallFilter& /*changed*/,
-                const std::function<void()>& done) override {
-      answer = done;
-    }
-    std::function<void()> answer;
-  } other;
+  OtherRouter other;
   selectors_->leases().set_finder(&other);
-  selectors_->leases().grant_router(1, 5, monotonic_ns());
+  selectors_->leases().grant_router(1, 5, SmallFilter::full(), monotonic_ns());
   subscribe("a=1");
   selectors_->leases().recall_here(1, SmallFilter::full(), [this] { confirmed_ += 10; });
   EXPECT_EQ(confirmed_, 10);
   other.answer();
   EXPECT_EQ(confirmed_, 11);
+}
+
+TEST_F(CacheLeasesTest, AnotherRouterIsAwaitedOnlyForTheValuesThatItHasAskedAbout) {
+  OtherRouter other;
+  selectors_->leases().set_finder(&other);
+  SelectorMessages messages(*selectors_, registry_->agents(), [](std::uint32_t) { return true; });
+  SoughtSelectors sought{.tenants = {1}, .is_leased = true, .asking_router = 5};
+  sought.selectors = {id_of_name("a=1")};
+  messages.select_for_router(sought);
+  subscribe("a=2");
+  EXPECT_EQ(confirmed_, 1);
+  for (const char* affected : {"a=1", "new=1"}) {
+    const int before = confirmed_;
+    subscribe(affected);
+    ASSERT_EQ(confirmed_, before) << affected;
+    other.answer();
+    EXPECT_EQ(confirmed_, before + 1);
+  }
+}
+
+TEST(CacheLeases, ABusyRoutersValuesLastAsLongAsTheirLeasesButNotForEver) {
+  const auto filter_of = [](const char* text) {
+    SmallFilter filter;
+    filter.add(id_of_name(text));
+    return filter;
+  };
+  OtherRouter other;
+  CacheLeases leases;
+  leases.set_finder(&other);
+  for (std::uint64_t ms = 0; ms <= 3000; ms += 100) {
+    leases.grant_router(1, 5, filter_of(ms == 900 ? "a=1" : "a=2"), kNsPerSecond + (ms * kNsPerMs));
+    leases.recall(1, filter_of("a=1"), [] {});
+    EXPECT_EQ(std::exchange(other.answer, nullptr) != nullptr, ms >= 900 && ms < 2000) << ms;
+  }
 }
 
 TEST_F(CacheLeasesTest, GroupsBelongToAServiceAndSurviveARestart) {
