@@ -58,7 +58,8 @@ std::map<Id, RecentOutcomes> own_faults(const ServiceSums& service) {
 // share the cause.
 CircuitEvidence::Latest rate_latest(const Sums& own, const Sums& others, double limit) {
   const Ratio errors = error_ratio(own);
-  if (errors.all == 0) return CircuitEvidence::Latest::kNoCalls;
+  if (errors.all == 0)
+    return own.open != 0 ? CircuitEvidence::Latest::kOpen : CircuitEvidence::Latest::kNoCalls;
   const bool is_bad = errors.share() >= limit && errors.share() > HealthTuning::kOutlierFactor /
                                                                       HealthTuning::kHysteresis *
                                                                       error_ratio(others).share();

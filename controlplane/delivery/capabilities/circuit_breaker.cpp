@@ -22,6 +22,8 @@ constexpr std::array<std::uint64_t, 3> kTrialMs{500, 2000, 8000};
 // Callers report a first failure after about a second, and other calls within five.
 constexpr std::uint64_t kFailuresKnownNs = 2 * kNsPerSecond;
 constexpr std::uint64_t kAwaitNs = 8 * kNsPerSecond;
+// A trial is postponed by at most this time while earlier calls are open or keep timing out.
+constexpr std::uint64_t kSettleNs = 60 * kNsPerSecond;
 // After this time in rotation without being an outlier, a replica's record is deleted.
 constexpr std::uint64_t kRememberNs = 300 * kNsPerSecond;
 
@@ -102,7 +104,7 @@ bool CircuitBreaker::advance(const Key& key, Circuit& circuit) {
     enter(key, circuit, Stage::kLeft, kAwaitNs);
     return has_left;
   }
-  if (now_ns_ < circuit.until_ns) {
+  if (now_ns_ < circuit.until_ns + (circuit.is_unsettled ? kSettleNs : 0)) {
     apply(key, circuit);  // The groups end an ejection when the replica's traits change.
   } else if (!circuit.is_ejected()) {
     return false;
@@ -183,6 +185,8 @@ void CircuitBreaker::judge(const Key& key, Circuit& circuit, const CircuitEviden
   using enum CircuitEvidence::Latest;
   // The statistics still have the errors from before a restart or a repair. Only new ones count.
   const bool has_new_errors = found.errors > std::exchange(circuit.errors, found.errors);
+  circuit.is_unsettled = (circuit.stage == Stage::kOut && found.latest == kBad) ||
+                         (circuit.stage == Stage::kAwaiting && found.latest == kOpen);
   if (circuit.stage == Stage::kWatched) {
     if (!found.is_outlier || !has_new_errors) return;
     enter(key, circuit, limit.admits_claim() ? Stage::kClaimed : Stage::kWatched, kRememberNs);
@@ -225,6 +229,7 @@ void CircuitBreaker::put_back(const Key& key, Circuit& circuit, std::string_view
 
 void CircuitBreaker::enter(const Key& key, Circuit& circuit, Stage stage, std::uint64_t for_ns) {
   circuit.stage = stage;
+  circuit.is_unsettled = false;
   circuit.until_ns = now_ns_ + for_ns;
   apply(key, circuit);
 }

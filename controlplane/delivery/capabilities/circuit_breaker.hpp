@@ -29,7 +29,7 @@ class MemberGroups;
 
 // Holds what one survey has found about one tenant's calls to an address.
 struct CircuitEvidence {
-  enum class Latest : std::uint8_t { kNoCalls, kGood, kBad };
+  enum class Latest : std::uint8_t { kNoCalls, kOpen, kGood, kBad };
   struct Replica {
     bool is_outlier = false;   // It clearly fails, and other replicas do not.
     std::uint64_t errors = 0;  // Counts the failures of the last minute that were its fault.
@@ -94,7 +94,8 @@ class CircuitBreaker {
     std::uint64_t until_ns = 0;
     std::uint64_t errors = 0;  // The previous survey has found this many.
     unsigned ejections = 0;
-    unsigned trials = 0;  // Counts the trials since the last ejection.
+    unsigned trials = 0;        // Counts the trials since the last ejection.
+    bool is_unsettled = false;  // Outcomes of earlier calls would be mistaken for the next trial's.
 
     bool is_held() const { return stage >= Stage::kClaimed; }
     bool is_ejected() const { return stage >= Stage::kOut; }

@@ -61,8 +61,10 @@ OwnRoster MemberGroups::roster(const RosterKey& key) const {
   for (const std::uint32_t slot : slots) {
     const Seat& seat = seats_[slot];
     const MemberTraits& traits = cohorts_[seat.set].traits;
+    const Agent& agent = agents_.at(slot);
     if (is_ejected(key.first, slot)) {
-      if (is_usable(slot) && !traits.draining) ++result.ejected;
+      if (is_usable(slot) && !traits.draining && result.ejected++ == 0)
+        result.reserve = replica_id(agent.id, agent.name_view());
       continue;
     }
     if (is_usable(slot) && !traits.draining) result.weight += traits.weight;
@@ -70,7 +72,6 @@ OwnRoster MemberGroups::roster(const RosterKey& key) const {
                                ? keeps_keys(seat.member, drain_s.value_or(0))
                                : !traits.draining;
     if (!lists_drained && !(drain_s && owns_keys)) continue;
-    const Agent& agent = agents_.at(slot);
     result.replicas.push_back(
         {replica_id(agent.id, agent.name_view()), traits.weight, traits.range, is_usable(slot)});
   }
@@ -80,6 +81,7 @@ OwnRoster MemberGroups::roster(const RosterKey& key) const {
   const bool count_suffices = !result.has_list && result.load == 0 && result.ejected == 0 &&
                               result.weight == slots.size() && std::ranges::all_of(slots, usable);
   if (count_suffices) return {std::nullopt, slots.size()};
+  if (result.weight != 0) result.reserve = {};
   result.weight = rounded(result.weight);
   std::ranges::sort(result.replicas, {}, &ListedReplica::id);
   return {std::move(result), slots.size()};

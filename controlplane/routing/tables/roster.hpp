@@ -41,6 +41,7 @@ struct Roster {
   std::vector<ListedReplica> replicas;  // Those that own routing keys, sorted by id.
   std::uint8_t load = 0;                // The mean over the replicas, for the policy least.
   std::uint32_t ejected = 0;  // These replicas are out of rotation, but still get broadcasts.
+  Id reserve = {};  // This is one of them, if no replica is in rotation. Only the sender sets it.
 
   friend bool operator==(const Roster&, const Roster&) = default;
 };

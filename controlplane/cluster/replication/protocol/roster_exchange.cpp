@@ -10,24 +10,29 @@ namespace {
 constexpr std::size_t kRosterWorkPerTick = 8192;                 // about a millisecond
 constexpr std::size_t kMaxRosterWork = 20 * kRosterWorkPerTick;  // A tenant waits at most a second.
 
+void write_member(const controlplane::ListedReplica& replica, Rosters::Member& member) {
+  member.set_id(std::string(as_text(replica.id)));
+  member.set_weight(replica.weight);
+  member.set_part(replica.range.part);
+  member.set_parts(replica.range.parts);
+  member.set_unusable(!replica.usable);
+}
+
 void write_roster(const controlplane::Roster& roster, Rosters::Entry& entry) {
-  entry.set_weight(roster.weight);
+  entry.set_has_reserve(!roster.reserve.is_nil());
+  entry.set_weight(entry.has_reserve() ? 1 : roster.weight);
   entry.set_load(roster.load);
   entry.set_ejected(roster.ejected);
   entry.set_has_list(roster.has_list);
-  for (const controlplane::ListedReplica& replica : roster.replicas) {
-    Rosters::Member& member = *entry.add_members();
-    member.set_id(std::string(as_text(replica.id)));
-    member.set_weight(replica.weight);
-    member.set_part(replica.range.part);
-    member.set_parts(replica.range.parts);
-    member.set_unusable(!replica.usable);
-  }
+  for (const controlplane::ListedReplica& replica : roster.replicas)
+    write_member(replica, *entry.add_members());
+  if (entry.has_reserve() && roster.has_list)
+    write_member({.id = roster.reserve, .range = {}}, *entry.add_members());
 }
 
 std::optional<controlplane::Roster> read_roster(const Rosters::Entry& entry) {
   if (entry.removed()) return std::nullopt;
-  controlplane::Roster roster{entry.weight(), entry.has_list(), {}};
+  controlplane::Roster roster{entry.has_reserve() ? 0 : entry.weight(), entry.has_list(), {}};
   roster.load = static_cast<std::uint8_t>(std::min<std::uint32_t>(entry.load(), UINT8_MAX));
   roster.ejected = entry.ejected();
   for (const Rosters::Member& member : entry.members()) {
@@ -36,6 +41,7 @@ std::optional<controlplane::Roster> read_roster(const Rosters::Entry& entry) {
                                .range = {member.part(), member.parts()},
                                .usable = !member.unusable()});
   }
+  if (entry.has_reserve() && !roster.replicas.empty()) roster.replicas.pop_back();
   return roster;
 }
 

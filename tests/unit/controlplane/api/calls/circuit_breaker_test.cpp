@@ -7,6 +7,7 @@ namespace {
 using Breaker = GuardedCluster;
 using Places = std::vector<std::uint32_t>;
 constexpr Conduct kBroken{.failing_percent = 100};
+constexpr Conduct kHanging{100, CallFailure::kTimeout, false, 30'000'000, true};
 
 class BreakerLayout : public GuardedCluster, public testing::WithParamInterface<Places> {
  protected:
@@ -86,6 +87,8 @@ TEST_P(BreakerLayout, BroadcastsStillReachAnEjectedReplica) {
     EXPECT_FALSE(routers_[0].reached("work", false, false).contains(next_hop));
     EXPECT_TRUE(routers_[0].reached("work", false, true).contains(next_hop));
     EXPECT_TRUE(home.reached("work", true, true).contains(replica));
+    EXPECT_EQ(home.roster(id_of_name("work")).roster.value_or(Roster()).reserve,
+              GetParam()[2] == 0 ? Id() : replica);
     EXPECT_TRUE(home.reached("other", true, false).contains(replica));
     guard(false);
     pass(1);
@@ -141,6 +144,38 @@ TEST_F(Breaker, ATimeoutEjectsOnlyIfItIsLongForTheService) {
   EXPECT_EQ(ejections(), 0U);
   set("2", {100, CallFailure::kTimeout, false, 10'000'000});
   EXPECT_LT(until("01"), 30);
+}
+
+TEST_F(Breaker, LateFailuresOfEarlierCallsDoNotFailTheTrial) {
+  start({0, 0, 0});
+  set("2", kHanging);
+  ASSERT_LT(until("01"), 45);
+  set("2", {});
+  pass(70);
+  EXPECT_EQ(ejections(), 1U);
+  EXPECT_EQ(rotation(), "012");
+}
+
+TEST_F(Breaker, ATrialWhoseCallsHangIsNotRepeated) {
+  start({0, 0, 0});
+  set("2", kBroken);
+  ASSERT_LT(until("01"), 15);
+  set("2", kHanging);
+  calls_ = failed_ = 0;
+  pass(100);
+  EXPECT_EQ(ejections(), 2U);
+  EXPECT_LT(100 * failed_, calls_);
+}
+
+TEST_F(Breaker, ACallThatNeverEndsDoesNotKeepAReplicaOut) {
+  start({0, 0, 0});
+  set("2", {.took_us = 3'600'000'000, .stays_open = true});
+  pass(1);
+  set("2", kBroken);
+  ASSERT_LT(until("01"), 15);
+  set("2", {});
+  pass(40);
+  EXPECT_EQ(rotation(), "012");
 }
 
 TEST_F(Breaker, ShortTimeoutsElsewhereDoNotHideErrors) {
@@ -248,6 +283,18 @@ TEST_F(Breaker, AReplicaOfAnIdleServiceReturnsAfterItsTrials) {
   most_out_ = 0;
   pass(60);
   EXPECT_EQ(most_out_, 0U);
+}
+
+TEST_F(Breaker, AReturnWithoutEvidenceDoesNotShortenTheNextEjection) {
+  start({0, 0, 0});
+  set("2", kBroken);
+  ASSERT_LT(until("01"), 15);
+  calls_per_step_ = 0;
+  pass(120);
+  ASSERT_EQ(rotation(), "012");
+  calls_per_step_ = 24;
+  ASSERT_LT(until("01"), 15);
+  EXPECT_GT(until("012"), 59);
 }
 
 TEST_F(Breaker, GuardsAnExpression) {

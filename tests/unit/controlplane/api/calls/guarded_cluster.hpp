@@ -58,7 +58,7 @@ class Router : public MemberGroupsTest {
   void learn(std::array<Router, kRouters>& all, const Id& address) {
     others_.offers.clear();
     for (std::uint32_t number = 0; number < kRouters; ++number) {
-      const OwnRoster own = all.at(number).capabilities_.any_size().roster({address, kTenant});
+      const OwnRoster own = all.at(number).roster(address);
       if (&all.at(number) == this || own.replicas == 0) continue;
       others_.offers[address].push_back(
           {number, kTenant, static_cast<std::uint32_t>(own.replicas),
@@ -83,6 +83,9 @@ class Router : public MemberGroupsTest {
     pump();
     return tables_.groups.size();
   }
+  OwnRoster roster(const Id& address) {
+    return capabilities_.any_size().roster({address, kTenant});
+  }
   CircuitBreaker& breaker() { return capabilities_.breaker(); }
 
   bool is_old = false;  // The router has no breaker, and sends no census.
@@ -101,6 +104,7 @@ struct Conduct {
   CallFailure reason = CallFailure::kHandlerError;
   bool blames_caller = false;  // The handler's code is 4xx.
   std::uint64_t took_us = 1000;
+  bool stays_open = false;  // The caller learns the outcome only after `took_us`.
 };
 
 class GuardedCluster : public testing::Test {
@@ -178,6 +182,12 @@ class GuardedCluster : public testing::Test {
   unsigned questions_ = 0;
 
  private:
+  struct Call {
+    Id replica;
+    Conduct conduct;
+    bool fails = false;
+  };
+
   void step() {
     now_ns_ += 250 * kNsPerMs;
     for (Router& router : routers_)
@@ -188,15 +198,25 @@ class GuardedCluster : public testing::Test {
     most_out_ = std::max(most_out_, replicas_.size() - names.size());
     for (unsigned i = 0; i < calls_per_step_; ++i)
       call(names.substr(calls_++ % names.size(), 1));
+    while (!open_.empty() && open_.begin()->first <= now_ns_)
+      end(open_.extract(open_.begin()).mapped());
     if (now_ns_ >= report_ns_) report();
     if (now_ns_ % kNsPerSecond == 0) survey();
   }
 
   void call(const std::string& name) {
     Replica& replica = replicas_.at(name);
-    const auto [percent, reason, blames_caller, took_us] = replica.conduct;
-    const bool fails = replica.calls++ * percent % 100 < percent;
-    MemberCalls& member = *row_.member(id_of_name(full_name(name)));
+    const unsigned percent = replica.conduct.failing_percent;
+    const Call made{id_of_name(full_name(name)), replica.conduct,
+                    replica.calls++ * percent % 100 < percent};
+    if (!made.conduct.stays_open) return end(made);
+    open_.emplace(now_ns_ + (made.conduct.took_us * 1000), made);
+  }
+
+  void end(const Call& made) {
+    const auto [percent, reason, blames_caller, took_us, stays_open] = made.conduct;
+    const bool fails = made.fails;
+    MemberCalls& member = *row_.member(made.replica);
     ++row_.calls;
     ++member.calls;
     row_.taken.add(took_us);
@@ -221,6 +241,10 @@ class GuardedCluster : public testing::Test {
   void report() {
     row_.name = address_;
     row_.period_ms = 1000;
+    for (const auto& [end_ns, made] : open_) {
+      ++row_.open;
+      ++row_.member(made.replica)->open;
+    }
     routers_[0].stats.table().calls_reported({{}, caller_tenant_, "a/b/shop"}, {&row_, 1},
                                              {now_ns_, now_ns_});
     had_failures_ = calls::faults_in(row_.failed) != 0;
@@ -264,6 +288,7 @@ class GuardedCluster : public testing::Test {
   std::uint64_t report_ns_ = 0;
   bool had_failures_ = false;  // Only a first failure causes an early report.
   CallRow row_;
+  std::multimap<std::uint64_t, Call> open_;  // The key is the time at which the call ends.
 };
 
 }  // namespace sluice::controlplane::guarded

@@ -46,6 +46,25 @@ TEST_F(RosterExchangeTest, ASlowPeerGetsOnlyTheLatestVersion) {
   EXPECT_EQ(receiver_.find(id_of(1)).at({0, 1})->weight, 100U);
 }
 
+TEST_F(RosterExchangeTest, OnlyAnOlderRouterTakesTheReserveForAReplicaInRotation) {
+  for (const bool has_list : {false, true}) {
+    controlplane::Roster ejected{.has_list = has_list, .replicas = {}, .ejected = 2};
+    controlplane::Roster sent = ejected;
+    sent.reserve = id_of(7);
+    set(1, sent);
+    Rosters rosters = sender_.take_frame(0).value_or(Frame()).rosters();
+    ASSERT_TRUE(check(rosters));
+    receiver_.receive(0, rosters);
+    EXPECT_EQ(*receiver_.find(id_of(1)).at({0, 1}), ejected);
+
+    rosters.mutable_entries(0)->clear_has_reserve();
+    receiver_.receive(0, rosters);
+    const controlplane::Roster& at_older = *receiver_.find(id_of(1)).at({0, 1});
+    EXPECT_EQ(at_older.weight, 1U);
+    EXPECT_EQ(at_older.replicas.size(), has_list ? 1U : 0U);
+  }
+}
+
 TEST_F(RosterExchangeTest, AReconnectionChangesOnlyWhatWasMissed) {
   controlplane::Roster largest{1, true, {}};
   for (std::uint64_t n = 1; n <= controlplane::Roster::kMaxReplicas; ++n)
