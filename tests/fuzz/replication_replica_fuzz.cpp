@@ -196,6 +196,9 @@ class Scene {
     void fitting(std::uint32_t peer, const Fitting& fitting) override {
       later([this, peer, fitting] { scene.expressions_.receive(peer, fitting); });
     }
+    std::optional<Frame> take_alternate(std::uint32_t peer, std::size_t most_bytes) override {
+      return scene.expressions_.take_frame(peer, most_bytes);
+    }
     void leaving(std::uint32_t peer) override {
       later([this, peer] { scene.us_.replica->close(peer); });
     }

@@ -24,7 +24,8 @@ constexpr std::int64_t kSecondNs = kNsPerSecond;
 
 class SlowLinkTest : public testing::Test {
  protected:
-  SlowLinkTest() {
+  explicit SlowLinkTest(const FleetConfig& config = {.routers = 3, .replicas = 3, .cost = {}})
+      : fleet_(config) {
     fleet_.on_frame = [this](std::uint32_t from, std::uint32_t to, Frame& frame) {
       inspect(from, to, frame);
     };
@@ -105,7 +106,7 @@ class SlowLinkTest : public testing::Test {
   }
   bool receiver_knows(const Id& agent) const { return fleet_.table(kSlow).find(agent) != kNoIndex; }
 
-  Fleet fleet_{{.routers = 3, .replicas = 3, .cost = {}}};
+  Fleet fleet_;
   Questions questions_{[this](std::uint32_t peer, const Frame& frame) {
     bool is_sent = false;
     fleet_.act(0, [&](Replica& replica, Time) { is_sent = replica.send(peer, frame); });
@@ -235,6 +236,42 @@ TEST_F(SlowLinkTest, ALinkThatBecomesLongKeepsUp) {
   run(15, 1000);
   EXPECT_EQ(lag_s(at_sender()), 0U);
   EXPECT_GE(at_sender().distance_ns, 300 * kNsPerMs);
+  EXPECT_EQ(silent_answers_, 0U);
+}
+
+// The log holds the changes of about three seconds.
+class ShortLogTest : public SlowLinkTest {
+ protected:
+  ShortLogTest() : SlowLinkTest({.routers = 3, .replicas = 3, .ring_bytes = 65'536, .cost = {}}) {}
+};
+
+TEST_F(ShortLogTest, AComparisonEndsAlthoughItOutlastsTheLog) {
+  begin(0);
+  fleet_.narrow(0, kSlow, 96e3);
+  run(5);
+  for (std::uint64_t i = 0; i < 10'000; ++i)
+    fleet_.add(0, agent_id(1'000'000 + i));
+  run(90);
+  int missing = 0;
+  for (std::uint64_t i = 0; i < 10'000; ++i)
+    missing += receiver_knows(agent_id(1'000'000 + i)) ? 0 : 1;
+  EXPECT_EQ(missing, 0);
+  EXPECT_LT(fleet_.table(kSlow).size(), 11'000U) << "departed agents are removed";
+}
+
+// Each agent has a capability of its own.
+class ManyOffersTest : public SlowLinkTest {
+ protected:
+  ManyOffersTest()
+      : SlowLinkTest({.routers = 3, .replicas = 3, .capabilities = UINT32_MAX, .cost = {}}) {}
+};
+
+TEST_F(ManyOffersTest, QuestionsOvertakeAComparisonOfCapabilities) {
+  begin(2000);
+  fleet_.narrow(0, kSlow, 96e3);
+  run(10);
+  silent_answers_ = 0;
+  run(40);
   EXPECT_EQ(silent_answers_, 0U);
 }
 

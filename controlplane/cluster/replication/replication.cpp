@@ -358,6 +358,7 @@ void Replication::connected(const Id& id) {
   peer.number = replica_.open(id);
   revocations_.open(peer.number);
   finder_.reset(peer.number);
+  expressions_.reset(peer.number);
   patterns_.reset(peer.number);
   rosters_.reset(peer.number);
   peer.connected = true;
@@ -468,25 +469,23 @@ void Replication::send_ready() {
     send(peers_.at(by_number_[number]));
 }
 
+std::optional<Frame> Replication::take_leading(std::uint32_t number) {
+  if (auto frame = patterns_.take_frame(number)) return frame;
+  const Replica::Peer& peer = replica_.peer(number);
+  if (!peer.knows_rosters_and_pings || (!settled_ && peer.knew_us_without_rosters))
+    return std::nullopt;
+  return rosters_.take_frame(number);
+}
+
 void Replication::send(Peer& peer) {
-  const bool is_greeted = replica_.peer(peer.number).greeted;
-  if (!is_greeted) {
+  if (!replica_.peer(peer.number).greeted) {
     patterns_.reset(peer.number);
     rosters_.reset(peer.number);
   }
   for (int i = 0; i < kFramesPerTurn; ++i) {
     if (!peer.connected) return;
     FrameBytes frame = std::exchange(peer.unsent, nullptr);
-    const auto time = now();
-    const Replica::Peer& known = replica_.peer(peer.number);
-    // A frame that is queued with send() precedes all claims.
-    if (frame == nullptr && is_greeted && known.has_room(time.monotonic_ns)) {
-      auto ahead = patterns_.take_frame(peer.number);
-      if (!ahead && known.knows_rosters_and_pings && (settled_ || !known.knew_us_without_rosters))
-        ahead = rosters_.take_frame(peer.number);
-      if (ahead) replica_.send(peer.number, *ahead);
-    }
-    if (frame == nullptr) frame = replica_.next(peer.number, time);
+    if (frame == nullptr) frame = replica_.next(peer.number, now());
     if (frame == nullptr) return;
     if (streams_->send(peer.router.id, frame) == Sent::kFull) {
       peer.unsent = std::move(frame);

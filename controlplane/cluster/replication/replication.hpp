@@ -11,6 +11,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <unordered_map>
@@ -194,6 +195,13 @@ class Replication final : public controlplane::OtherRouters,
   }
   void leaving(std::uint32_t number) override;
   void unreachable(const Unreachable& agents) override;
+  std::optional<Frame> take_leading(std::uint32_t number) override;
+  std::optional<Frame> take_alternate(std::uint32_t number, std::size_t most_bytes) override {
+    return expressions_.take_frame(number, most_bytes);
+  }
+  bool has_alternate(std::uint32_t number) const override {
+    return expressions_.has_frames(number);
+  }
   // These functions implement the interface RegistryObserver, which describes them.
   void agent_added(std::uint32_t slot) override { agent_changed(slot); }
   void agent_moved(std::uint32_t slot) override { agent_changed(slot); }

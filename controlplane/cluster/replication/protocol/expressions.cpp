@@ -1,7 +1,5 @@
 #include "controlplane/cluster/replication/protocol/expressions.hpp"
 
-#include <algorithm>
-#include <functional>
 #include <utility>
 
 #include "sluice/base/names.hpp"
@@ -10,56 +8,11 @@ namespace sluice::replication {
 
 namespace {
 
-// Collects changes of the expressions that this router uses, and sends a frame whenever one is
-// full.
-class WantedFrames {
- public:
-  explicit WantedFrames(std::function<void(const Frame&)> send) : send_(std::move(send)) {}
-
-  Wanted& wanted() { return *frame_.mutable_wanted(); }
-  void more(const controlplane::UsedExpression& used) {
-    make_room(used.text.size() + 3 * used.tenants.size());
-    wanted().add_more(used.text);
-    wanted().add_users()->mutable_tenants()->Add(used.tenants.begin(), used.tenants.end());
-  }
-  void less(const Id& address) {
-    make_room(sizeof address);
-    wanted().mutable_less()->append(as_text(address));
-  }
-  void flush() {
-    if (wanted().ByteSizeLong() > 0) send_(frame_);
-    wanted().Clear();
-    changes_ = bytes_ = 0;
-  }
-
- private:
-  void make_room(std::size_t bytes) {
-    if (changes_ == kMostOffers || bytes_ + bytes > kMostFrameBytes / 4 * 3) flush();
-    ++changes_;
-    bytes_ += bytes;
-  }
-
-  std::function<void(const Frame&)> send_;
-  Frame frame_;
-  std::size_t changes_ = 0;
-  std::size_t bytes_ = 0;
-};
-
 std::vector<std::uint16_t> users_in(const Wanted& wanted, int row) {
   if (row >= wanted.users_size() || wanted.users(row).tenants().empty()) return {0};
   const auto& tenants = wanted.users(row).tenants();
   const std::set<std::uint16_t> sorted(tenants.begin(), tenants.end());
   return {sorted.begin(), sorted.end()};
-}
-
-// Calls `add` with each tenant and number of agents that leads from `before` to `after`.
-void add_difference(const controlplane::Fits& before, const controlplane::Fits& after,
-                    const std::function<void(std::uint16_t tenant, std::uint32_t agents)>& add) {
-  for (const auto& [tenant, agents] : after)
-    if (const auto known = before.find(tenant); known == before.end() || known->second != agents)
-      add(tenant, agents);
-  for (const auto& [tenant, agents] : before)
-    if (!after.contains(tenant)) add(tenant, 0);
 }
 
 }  // namespace
@@ -83,36 +36,52 @@ bool Expressions::has_answered(std::uint32_t number) const {
          (number < peers_.size() && peers_[number].answered);
 }
 
+void Expressions::reset(std::uint32_t number) {
+  peer(number).uses = {};
+  peer(number).fits = {};
+}
+
 // ---- what this router uses ---------------------------------------------------------------------
 
 void Expressions::greet(std::uint32_t number) {
   if (replica_.peer(number).newest < kExpressionsProtocol || addresses_ == nullptr) return;
-  WantedFrames frames([&](const Frame& frame) { replica_.send(number, frame); });
-  frames.wanted().set_first(true);
+  UnsentUses& unsent = peer(number).uses;
+  unsent = {};
+  unsent.is_greeted = unsent.first = unsent.last = true;
   for (const auto& [id, used] : used_)
-    frames.more(used);
-  frames.wanted().set_last(true);
-  frames.flush();
+    unsent.more.add(id);
+  unsent.more.begin_round();
+  replica_.wake(number);
+}
+
+void Expressions::note_use(const Id& address, bool was_used, bool is_used) {
+  for (std::uint32_t number = 0; number < peers_.size(); ++number) {
+    UnsentUses& unsent = peers_[number].uses;
+    if (!unsent.is_greeted || !replica_.peer(number).open) continue;
+    if (is_used) {
+      unsent.more.add(address);
+      if (!was_used) unsent.unknown.insert(address);
+    } else {
+      unsent.more.erase(address);
+      if (unsent.unknown.erase(address) == 0) unsent.less.insert(address);
+    }
+    replica_.wake(number);
+  }
 }
 
 void Expressions::tell_used() {
-  if (used_changed_.empty()) return;
-  WantedFrames frames([this](const Frame& frame) {
-    for (std::uint32_t number = 0; number < replica_.peers(); ++number)
-      if (replica_.peer(number).newest >= kExpressionsProtocol) replica_.send(number, frame);
-  });
   for (const Id& id : std::exchange(used_changed_, {})) {
     auto now = addresses_->used(id);
     if (!now.text.empty()) {
-      if (std::exchange(used_[id], now) != now) frames.more(now);
+      const auto before = std::exchange(used_[id], now);
+      if (before != now) note_use(id, !before.text.empty(), true);
     } else if (used_.erase(id) > 0) {
-      frames.less(id);
+      note_use(id, true, false);
       const auto offered = answers_.find(id);
       for (const auto& each : std::vector(offered.begin(), offered.end()))
         answers_.set(each.origin, {id, each.tenant}, 0);
     }
   }
-  frames.flush();
 }
 
 void Expressions::receive(std::uint32_t number, const Fitting& fitting) {
@@ -154,8 +123,9 @@ void Expressions::want(Peer& peer, const std::string& text, Users users) {
     want.payer = users.front();
     peer.room.add(want.payer);
   }
-  if (peer.is_listing) want.told = nullptr;  // it gets all numbers, not only the changes
-  want.stale = false;
+  // A new list gets all numbers, not only the changes.
+  if (std::exchange(want.stale, false)) want.told = nullptr;
+  peer.fits.changed.add(id);
   release(id, std::exchange(want.users, std::move(users)));
 }
 
@@ -176,6 +146,7 @@ void Expressions::leave(Peer& peer, const Id& address) {
   const auto want = peer.wants.extract(address);
   if (want.empty()) return;
   peer.room.remove(want.mapped().payer);
+  peer.fits.changed.erase(address);
   release(address, want.mapped().users);
 }
 
@@ -184,14 +155,13 @@ void Expressions::receive(std::uint32_t number, const Wanted& wanted) {
   Peer& peer = this->peer(number);
   if (wanted.first()) {
     peer.is_listing = true;
+    peer.fits = {};
+    peer.fits.first = true;
     for (auto& [id, want] : peer.wants)
       want.stale = true;
   }
-  std::set<Id> asked;
-  for (int row = 0; row < wanted.more_size(); ++row) {
+  for (int row = 0; row < wanted.more_size(); ++row)
     want(peer, wanted.more(row), users_in(wanted, row));
-    asked.insert(id_of_name(wanted.more(row)));
-  }
   for_each_id(wanted.less(), [&](const Id& id) { leave(peer, id); });
   if (wanted.last()) {
     peer.is_listing = false;
@@ -200,8 +170,10 @@ void Expressions::receive(std::uint32_t number, const Wanted& wanted) {
       if (want.stale) stale.push_back(id);
     for (const Id& id : stale)
       leave(peer, id);
+    peer.fits.last = true;
+    peer.fits.changed.begin_round();
   }
-  answer(number, asked, wanted.first(), wanted.last());
+  replica_.wake(number);
 }
 
 // Counts the agents that fit an expression of the peers. Returns whether their rounded numbers have
@@ -216,38 +188,16 @@ bool Expressions::measure(const Id& address) {
   return true;
 }
 
-void Expressions::answer(std::uint32_t number, const std::set<Id>& addresses, bool first,
-                         bool last) {
-  Peer& peer = this->peer(number);
-  Frame frame;
-  Fitting& fitting = *frame.mutable_fitting();
-  fitting.set_first(first);
-  for (const Id& address : addresses) {
-    const auto wanted = peer.wants.find(address);
-    if (wanted == peer.wants.end()) continue;
-    const Told before = std::exchange(wanted->second.told, shared_.at(address).fits);
-    if (before == wanted->second.told) continue;
-    add_difference(before == nullptr ? controlplane::Fits{} : *before, *wanted->second.told,
-                   [&](std::uint16_t tenant, std::uint32_t agents) {
-                     if (fitting.tenants_size() >= static_cast<int>(kMostOffers)) {
-                       replica_.send(number, frame);
-                       fitting.Clear();
-                     }
-                     fitting.mutable_ids()->append(as_text(address));
-                     fitting.add_tenants(tenant);
-                     fitting.add_agents(agents);
-                   });
-  }
-  fitting.set_last(last);
-  if (first || last || fitting.tenants_size() > 0) replica_.send(number, frame);
-}
-
 void Expressions::tell_fits() {
-  auto changed = std::exchange(changed_, {});
-  std::erase_if(changed, [this](const Id& address) { return !measure(address); });
-  if (changed.empty()) return;
-  for (std::uint32_t number = 0; number < peers_.size(); ++number)
-    if (!peers_[number].wants.empty()) answer(number, changed, false, false);
+  for (const Id& address : std::exchange(changed_, {})) {
+    if (!measure(address)) continue;
+    for (std::uint32_t number = 0; number < peers_.size(); ++number) {
+      const auto want = peers_[number].wants.find(address);
+      if (want == peers_[number].wants.end() || want->second.stale) continue;
+      peers_[number].fits.changed.add(address);
+      replica_.wake(number);
+    }
+  }
 }
 
 void Expressions::send_changes() {
@@ -263,6 +213,7 @@ void Expressions::forget(std::uint32_t number) {
   while (!peer.wants.empty())
     leave(peer, Id(peer.wants.begin()->first));
   peer.answered = false;
+  reset(number);
 }
 
 }  // namespace sluice::replication

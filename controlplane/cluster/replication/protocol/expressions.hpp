@@ -1,16 +1,20 @@
 // Expressions over capabilities, as addresses at several routers. Whether an agent fits `a and b`
 // cannot be computed from the numbers of agents with a and with b. So each router sends the others
 // the expressions that its tenants use, and they answer with the numbers of their agents that match
-// and that these tenants may address. Control thread only.
+// and that these tenants may address. Frames are created only when a peer can accept them, so a
+// slow peer gets the current state instead of its history. Control thread only.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "controlplane/cluster/replication/protocol/backlog.hpp"
 #include "controlplane/cluster/replication/protocol/offer_table.hpp"
 #include "controlplane/cluster/replication/protocol/replica.hpp"
 #include "controlplane/registry/shares.hpp"
@@ -27,12 +31,18 @@ class Expressions {
   // Sets the object that knows this router's expressions. Call this before any other function.
   void connect(controlplane::SharedAddresses& addresses);
 
-  // These functions may send frames, so event handlers of the replica must not call them. Peers are
+  // These functions may wake a peer, so event handlers of the replica must not call them. Peers are
   // numbered as in the replica.
   void greet(std::uint32_t peer);  // sends this router's expressions; call this after each Hello
   void receive(std::uint32_t peer, const Wanted& wanted);
   void send_changes();  // call this every few milliseconds or after changes
 
+  // These two implement ReplicaEvents::take_alternate() and has_alternate()
+  // (expression_frames.cpp).
+  std::optional<Frame> take_frame(std::uint32_t number, std::size_t most_bytes);
+  bool has_frames(std::uint32_t number) const;
+
+  void reset(std::uint32_t number);  // for a new connection
   void receive(std::uint32_t peer, const Fitting& fitting);
   void forget(std::uint32_t peer);  // for a router that will not come back
 
@@ -58,11 +68,40 @@ class Expressions {
     std::map<std::uint16_t, std::uint32_t> peers;  // by tenant: at how many it uses the expression
     Told fits;  // rounded numbers of agents; replaced when they change
   };
+  // What a peer has not been sent yet about this router's expressions.
+  struct UnsentUses {
+    bool is_greeted = false;
+    bool first = false;
+    bool last = false;  // is due when the round of `more` has ended
+    Backlog more;
+    std::set<Id> unknown;  // those of `more` that the peer has not heard of
+    std::set<Id> less;
+
+    bool empty() const { return !first && !last && more.empty() && less.empty(); }
+  };
+  // What a peer has not been sent yet about its own expressions.
+  struct UnsentFits {
+    struct Row {
+      Id address;
+      std::uint16_t tenant = 0;
+      std::uint32_t agents = 0;
+    };
+
+    bool first = false;
+    bool last = false;  // is due when the round of `changed` has ended
+    Backlog changed;
+    std::vector<Row> rows;  // the rest of the expression that was taken last
+
+    bool empty() const { return !first && !last && changed.empty() && rows.empty(); }
+  };
   struct Peer {
     std::map<Id, Want> wants;
     controlplane::SharedRoom room{kMostWanted};
     bool answered = false;
     bool is_listing = false;  // it is sending its complete list
+    UnsentUses uses;
+    UnsentFits fits;
+    bool is_turn_of_fits = false;
   };
 
   Peer& peer(std::uint32_t number);
@@ -70,15 +109,18 @@ class Expressions {
   void release(const Id& address, const Users& users);
   void leave(Peer& peer, const Id& address);
   bool measure(const Id& address);
-  void answer(std::uint32_t number, const std::set<Id>& addresses, bool first, bool last);
+  void note_use(const Id& address, bool was_used, bool is_used);
   void tell_used();
   void tell_fits();
+  void fill(UnsentUses& unsent, Wanted& wanted, std::size_t most_bytes) const;
+  void fill(Peer& peer, Fitting& fitting, std::size_t most_bytes) const;
+  void add_rows(Peer& peer, const Id& address) const;
 
   Replica& replica_;
   controlplane::SharedAddresses* addresses_ = nullptr;
   std::vector<Peer> peers_;                          // by number
   std::map<Id, Shared> shared_;                      // the peers' expressions
-  std::map<Id, controlplane::UsedExpression> used_;  // own ones, as last sent to the peers
+  std::map<Id, controlplane::UsedExpression> used_;  // own ones, as the peers are told
   std::set<Id> used_changed_;
   std::set<Id> changed_;  // ids in shared_ whose agents have changed in number
   OfferTable answers_;

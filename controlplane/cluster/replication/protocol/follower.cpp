@@ -30,22 +30,20 @@ void Follower::restart(State state, std::uint64_t sent) {
 // departure was skipped.
 FrameBytes Follower::next(std::uint64_t realtime_ns, const Pace& pace) {
   if (state_ == State::kStopped) return {};
-  if (state_ == State::kMustAsk || sent_ + 1 < log_.oldest() ||
-      (state_ == State::kFollows && pace.is_lagging && log_.outweighs_state(sent_))) {
-    return compare();
-  }
-  if (!prepared_.empty() && prepared_.front().version == sent_) {
-    FrameBytes part = std::move(prepared_.front().part);
-    prepared_.pop_front();
-    prepared_bytes_ -= part->size();
-    return part;
-  }
+  if (!prepared_.empty()) return take_prepared();
   if (state_ == State::kRepairs) {
     plan_whole();
     if (pace.may_finish && whole_version_ && sent_ >= *whole_version_) return whole();
   }
+  if (state_ == State::kMustAsk || sent_ + 1 < log_.oldest() ||
+      (state_ == State::kFollows && pace.is_lagging && log_.outweighs_state(sent_))) {
+    return compare();
+  }
   if (sent_ < log_.version()) return log_.batch(++sent_);
-  if (state_ == State::kRepairs && !walk_.is_done()) return next_part(pace.most_claims);
+  if (state_ == State::kRepairs && !walk_.is_done()) {
+    prepare(sent_, next_part(pace.most_claims));
+    return take_prepared();
+  }
   if (state_ == State::kFollows && std::exchange(beat_due_, false)) return beat(realtime_ns);
   return {};
 }
@@ -62,13 +60,30 @@ void Follower::plan_whole() {
     whole_version_ = log_.version();
 }
 
+void Follower::prepare(std::uint64_t version, FrameBytes frame) {
+  prepared_bytes_ += frame->size();
+  prepared_.push_back({version, std::move(frame), walk_.place()});
+}
+
+FrameBytes Follower::take_prepared() {
+  Prepared next = std::move(prepared_.front());
+  prepared_.pop_front();
+  prepared_bytes_ -= next.frame->size();
+  sent_ = next.version;
+  resume_at_ = next.place;
+  return std::move(next.frame);
+}
+
 bool Follower::prepare_parts(const Pace& pace) {
-  if (state_ != State::kRepairs || !pace.is_lagging || sent_ == log_.version()) return false;
+  if (state_ != State::kRepairs || !pace.is_lagging || sent_ == log_.version() || whole_version_)
+    return false;
+  std::uint64_t version = prepared_.empty() ? sent_ : prepared_.back().version;
+  if (version + 1 < log_.oldest()) return false;
+  for (++version; version <= log_.version(); ++version)
+    prepare(version, log_.batch(version));
   std::size_t claims = 0;
-  for (; claims < kMostClaims && !walk_.is_done(); claims += pace.most_claims) {
-    prepared_.push_back({log_.version(), next_part(pace.most_claims)});
-    prepared_bytes_ += prepared_.back().part->size();
-  }
+  for (; claims < kMostClaims && !walk_.is_done(); claims += pace.most_claims)
+    prepare(log_.version(), next_part(pace.most_claims));
   plan_whole();
   return claims != 0;
 }
@@ -118,7 +133,7 @@ Status Follower::receive(const Sums& sums) {
   for (std::size_t i = 0; i < size; ++i)
     if (!differs[i % buckets]) same_[i / 8] = static_cast<char>(same_[i / 8] | 1 << i % 8);
   const bool is_same = std::ranges::find(differs, true) == differs.end();
-  walk_ = is_same ? Walk{} : log_.walk(std::move(differs), with_offers_);
+  walk_ = is_same ? Walk{} : log_.walk(std::move(differs), with_offers_, resume_at_);
   whole_after_ = 0;
   whole_version_.reset();
   state_ = State::kRepairs;

@@ -40,7 +40,8 @@ class Follower {
   // arrive or a beat is requested.
   FrameBytes next(std::uint64_t realtime_ns, const Pace& pace);
   // Parts can only describe the current version, which a peer on a narrow link may never reach.
-  // This function creates some for such a peer in advance, and returns whether it did.
+  // This function creates some for such a peer in advance, and returns whether it did. It keeps the
+  // batches before them too, because the log may drop these before the peer has them.
   bool prepare_parts(const Pace& pace);
   std::size_t prepared_bytes() const { return prepared_bytes_; }
 
@@ -59,11 +60,14 @@ class Follower {
 
   struct Prepared {
     std::uint64_t version = 0;
-    FrameBytes part;
+    FrameBytes frame;   // a Part or a batch
+    Walk::Place place;  // of the walk after this frame
   };
 
   void restart(State state, std::uint64_t sent);
   FrameBytes next_part(std::size_t most_claims);
+  void prepare(std::uint64_t version, FrameBytes frame);
+  FrameBytes take_prepared();
   void plan_whole();
   FrameBytes compare();
   FrameBytes whole();
@@ -76,6 +80,9 @@ class Follower {
   bool beat_due_ = false;
   std::shared_ptr<const VersionSums> asked_about_;
   Walk walk_;
+  // The next walk begins behind the last Part that was sent. Until a walk is nearly complete, all
+  // buckets still differ, so short connections would otherwise always carry the same claims.
+  Walk::Place resume_at_;
   std::string same_;
   std::uint64_t whole_after_ = 0;  // the last change (OwnLog::noted) that must precede Whole
   std::optional<std::uint64_t> whole_version_;  // a version that includes this change

@@ -161,15 +161,17 @@ FrameBytes OwnLog::part(Walk& walk, std::size_t most_claims) const {
   Part& part = *frame.mutable_part();
   part.set_version(version_);
   Claims& claims = *part.mutable_claims();
-  const std::uint32_t end = std::min(walk.end, walk.next + kSlotsAtOnce);
   const std::size_t mask = walk.wanted.size() - 1;
-  for (; walk.next < end && claims.kind_size() < static_cast<int>(most_claims); ++walk.next) {
-    const std::uint64_t hash = hashes_[walk.next];
-    if (hash != 0 && walk.wanted[hash & mask]) append(claims, own_claim(agents_.at(walk.next)));
+  const auto most = static_cast<int>(most_claims);
+  for (std::uint32_t n = 0; n < kSlotsAtOnce && !walk.slots.is_done() && claims.kind_size() < most;
+       ++n) {
+    const std::uint32_t slot = walk.slots.take();
+    const std::uint64_t hash = hashes_[slot];
+    if (hash != 0 && walk.wanted[hash & mask]) append(claims, own_claim(agents_.at(slot)));
   }
-  if (walk.next_offer < walk.offers_end) {
-    walk.next_offer = offers_.append(*part.mutable_offers(), walk.wanted, walk.next_offer);
-  }
+  static_assert(kMostClaims / 2 <= kMostOffers);
+  while (!walk.offers.is_done() && 2 * part.offers_size() < most)
+    offers_.append(*part.mutable_offers(), walk.wanted, walk.offers.take());
   return encoded(frame);
 }
 

@@ -13,6 +13,7 @@
 #include <deque>
 #include <memory>
 #include <unordered_map>
+#include <utility>
 #include <vector>
 
 #include "controlplane/cluster/replication/protocol/bucket_sums.hpp"
@@ -28,15 +29,39 @@ struct VersionSums {
   std::vector<std::uint64_t> sums;
 };
 
+// Passes once over the positions below an end. It begins at any of them, and wraps around.
+class Sweep {
+ public:
+  Sweep() = default;
+  Sweep(std::uint32_t first, std::uint32_t end) noexcept
+      : next_(first < end ? first : 0), end_(end), left_(end) {}
+
+  bool is_done() const noexcept { return left_ == 0; }
+  std::uint32_t next() const noexcept { return next_; }
+  std::uint32_t take() noexcept {
+    --left_;
+    return std::exchange(next_, next_ + 1 == end_ ? 0 : next_ + 1);
+  }
+
+ private:
+  std::uint32_t next_ = 0;
+  std::uint32_t end_ = 0;
+  std::uint32_t left_ = 0;
+};
+
 // A walk through all claims and offers in certain buckets.
 struct Walk {
-  std::vector<bool> wanted;  // by bucket
-  std::uint32_t next = 0;    // slots
-  std::uint32_t end = 0;
-  std::uint32_t next_offer = 0;  // positions in OwnOffers
-  std::uint32_t offers_end = 0;
+  struct Place {
+    std::uint32_t slot = 0;
+    std::uint32_t offer = 0;  // a position in OwnOffers
+  };
 
-  bool is_done() const noexcept { return next >= end && next_offer >= offers_end; }
+  std::vector<bool> wanted;  // by bucket
+  Sweep slots;
+  Sweep offers;
+
+  bool is_done() const noexcept { return slots.is_done() && offers.is_done(); }
+  Place place() const noexcept { return {slots.next(), offers.next()}; }
 };
 
 // Returns the claim that this router sends to the others for one of its agents.
@@ -79,11 +104,12 @@ class OwnLog final : public controlplane::RegistryObserver {
 
   // Begins a walk through the claims in the wanted buckets, and through the offers with
   // `with_offers`. A walk without offers is for a peer whose sums do not cover them.
-  Walk walk(std::vector<bool> wanted, bool with_offers) const {
-    return {std::move(wanted), 0, agents_.slots_end(), 0, with_offers ? offers_.end() : 0};
+  Walk walk(std::vector<bool> wanted, bool with_offers, Walk::Place from = {}) const {
+    return {std::move(wanted), Sweep(from.slot, agents_.slots_end()),
+            Sweep(from.offer, with_offers ? offers_.end() : 0)};
   }
   // Returns the next claims and offers of a walk as a Part of the current version, which may be
-  // empty.
+  // empty. It has at most `most_claims` claims, and half as many offers.
   FrameBytes part(Walk& walk, std::size_t most_claims = kMostClaims) const;
 
  private:

@@ -95,14 +95,10 @@ void OwnOffers::take_changes(Offers& to) {
   }
 }
 
-std::uint32_t OwnOffers::append(Offers& to, const std::vector<bool>& wanted,
-                                std::uint32_t next) const {
-  for (; next < end() && to.size() < static_cast<int>(kMostOffers); ++next) {
-    const Entry& entry = entries_[next];
-    if (entry.told > 0 && wanted[entry.hash & (wanted.size() - 1)])
-      append_to(to, entry.name, entry.key.tenant, entry.told);
-  }
-  return next;
+void OwnOffers::append(Offers& to, const std::vector<bool>& wanted, std::uint32_t position) const {
+  const Entry& entry = entries_[position];
+  if (entry.told > 0 && wanted[entry.hash & (wanted.size() - 1)])
+    append_to(to, entry.name, entry.key.tenant, entry.told);
 }
 
 void OwnOffers::add_to(std::span<std::uint64_t> sums) const {

@@ -51,9 +51,8 @@ class OwnOffers {
   std::size_t size() const { return by_key_.size(); }
   // All announced offers have positions below end().
   std::uint32_t end() const { return entries_.end(); }
-  // Appends the offers in the wanted buckets, from position `next` on, until there are kMostOffers.
-  // Returns the position that follows.
-  std::uint32_t append(Offers& to, const std::vector<bool>& wanted, std::uint32_t next) const;
+  // Appends the offer at this position, if there is one and it is in a wanted bucket.
+  void append(Offers& to, const std::vector<bool>& wanted, std::uint32_t position) const;
   std::uint64_t sum() const { return sum_; }
   void add_to(std::span<std::uint64_t> sums) const;
 

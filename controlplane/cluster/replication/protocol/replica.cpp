@@ -222,9 +222,7 @@ Status Replica::answer(std::uint32_t number, Result<FrameBytes> frame) {
 
 bool Replica::send(std::uint32_t number, const Frame& frame) {
   Peer& peer = *peers_[number];
-  // A router of version 1 ends the stream when it gets a later kind of frame.
-  const bool is_old = peer.greeted && peer.newest < kOffersProtocol;
-  if (!peer.open || (is_old && frame.body_case() > Frame::kGiven)) return false;
+  if (!peer.open || (peer.is_of_version_1() && frame.body_case() > Frame::kGiven)) return false;
   if (peer.urgent_bytes > kMostUrgentBytes) {
     peer.error = "the router does not read the answers to its queries";
     close(number);
@@ -249,7 +247,7 @@ FrameBytes Replica::next(std::uint32_t number, controlplane::Time now) {
   } else if (peer.answer != nullptr) {
     frame = std::exchange(peer.answer, nullptr);
   } else {
-    frame = next_claims(peer, now);
+    frame = next_paced(number, now);
   }
   peer.idle = frame == nullptr;
   if (frame != nullptr) {

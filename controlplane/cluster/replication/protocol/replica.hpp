@@ -12,6 +12,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <span>
 #include <string>
 #include <unordered_map>
@@ -63,6 +64,15 @@ class ReplicaEvents {
   // The peer is leaving the cluster: its claims are no longer needed.
   virtual void leaving(std::uint32_t /*peer*/) {}
   virtual void unreachable(const Unreachable& /*agents*/) {}
+
+  // The next functions supply further frames, which share the peer's send window with the claims.
+  // Returns a frame that must precede all further claims.
+  virtual std::optional<Frame> take_leading(std::uint32_t /*peer*/) { return std::nullopt; }
+  // Returns a frame of about this size at most. These frames take turns with the claims.
+  virtual std::optional<Frame> take_alternate(std::uint32_t /*peer*/, std::size_t /*most_bytes*/) {
+    return std::nullopt;
+  }
+  virtual bool has_alternate(std::uint32_t /*peer*/) const { return false; }
 };
 
 struct ReplicaCounters {
@@ -104,6 +114,8 @@ class Replica {
   }
   // Returns the next frame to send. Null: none until has_frames() is called.
   FrameBytes next(std::uint32_t peer, controlplane::Time now);
+  // Call this when ReplicaEvents can supply a frame for the peer again.
+  void wake(std::uint32_t number);
 
   // Call this when next_timer_ns() is reached. Every change of the registry can make that time
   // earlier.
@@ -145,6 +157,7 @@ class Replica {
     // The frames that arrive from now on were created after this monotonic time.
     std::uint64_t sent_after_ns = 0;
     bool awaits_ping = false;
+    bool is_turn_of_claims = false;
     bool is_reached = false;      // by this router's messages
     bool reaches_us = false;      // according to its last reply to a ping
     bool lacked_rosters = false;  // It had an older release, and has sent no roster since.
@@ -155,6 +168,8 @@ class Replica {
     std::size_t urgent_bytes = 0;
     std::string error;  // why this router ended the last stream; empty: it did not
 
+    // Such a router ends the stream when it gets a later kind of frame.
+    bool is_of_version_1() const { return greeted && newest < kOffersProtocol; }
     // Returns whether the peer can take more claims without delaying other frames.
     bool has_room(std::uint64_t now_ns) const {
       return !knows_rosters_and_pings || window.is_open(now_ns);
@@ -183,18 +198,19 @@ class Replica {
   Status handle(std::uint32_t number, const Frame& frame);
   Status greet(std::uint32_t number, const Hello& hello);
   // These functions are in replica_pacing.cpp.
-  static Frame mark(Peer& peer, std::uint64_t now_ns, bool is_periodic);
-  static bool needs_mark(const Peer& peer);
+  bool is_level(std::uint32_t number) const;
+  Frame mark(std::uint32_t number, std::uint64_t now_ns, bool is_periodic);
+  bool needs_mark(std::uint32_t number) const;
   void take_ping(std::uint32_t number, Frame frame, controlplane::Time now);
   static void confirm(Peer& peer, const SendWindow::Mark& mark, std::uint64_t now_ns);
   Follower::Pace pace_of(const Peer& peer, std::uint64_t now_ns) const;
-  FrameBytes next_claims(Peer& peer, controlplane::Time now) const;
+  FrameBytes next_paced(std::uint32_t number, controlplane::Time now);
+  FrameBytes next_in_turn(std::uint32_t number, controlplane::Time now);
   void prepare_parts(std::uint64_t now_ns);
 
   static void match_tenants(Peer& peer);
   Status answer(std::uint32_t number, Result<FrameBytes> frame);
   FrameBytes hello_for(const Peer& peer, std::uint64_t realtime_ns) const;
-  void wake(std::uint32_t number);
   void wake_all();
   std::uint64_t batch_interval_ns() const;
 

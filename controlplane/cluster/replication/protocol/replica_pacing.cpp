@@ -20,15 +20,13 @@ void Replica::ping(std::uint32_t number, std::uint64_t now_ns) {
   Peer& peer = *peers_[number];
   if (!peer.greeted) return;
   if (peer.knows_rosters_and_pings) {
-    if (!std::exchange(peer.awaits_ping, true)) send(number, mark(peer, now_ns, true));
+    if (!std::exchange(peer.awaits_ping, true)) send(number, mark(number, now_ns, true));
     return;
   }
   // This peer confirms nothing, so whatever has been sent counts as received.
   peer.lag.expect(now_ns);
-  confirm(
-      peer,
-      {.sent_ns = now_ns, .version = peer.follower.sent(), .is_level = peer.follower.is_level()},
-      now_ns);
+  confirm(peer, {.sent_ns = now_ns, .version = peer.follower.sent(), .is_level = is_level(number)},
+          now_ns);
 }
 
 void Replica::note_stall(std::uint64_t from_ns, std::uint64_t now_ns) {
@@ -41,10 +39,16 @@ std::uint64_t Replica::behind(std::uint32_t number, std::uint64_t now_ns) const 
   return peer.lag.ns(now_ns) == 0 ? 0 : log_.version() - peer.confirmed_version;
 }
 
-Frame Replica::mark(Peer& peer, std::uint64_t now_ns, bool is_periodic) {
+bool Replica::is_level(std::uint32_t number) const {
+  const Peer& peer = *peers_[number];
+  return peer.follower.is_level() && (peer.is_of_version_1() || !events_.has_alternate(number));
+}
+
+Frame Replica::mark(std::uint32_t number, std::uint64_t now_ns, bool is_periodic) {
+  Peer& peer = *peers_[number];
   peer.window.add({.sent_ns = now_ns,
                    .version = peer.follower.sent(),
-                   .is_level = peer.follower.is_level(),
+                   .is_level = is_level(number),
                    .is_periodic = is_periodic});
   peer.lag.expect(now_ns);
   Frame frame;
@@ -54,10 +58,11 @@ Frame Replica::mark(Peer& peer, std::uint64_t now_ns, bool is_periodic) {
 }
 
 // A peer that has been sent its backlog can confirm that at once, without the next periodic ping.
-bool Replica::needs_mark(const Peer& peer) {
+bool Replica::needs_mark(std::uint32_t number) const {
+  const Peer& peer = *peers_[number];
   if (!peer.greeted || !peer.knows_rosters_and_pings) return false;
   return peer.window.needs_mark() ||
-         (peer.lag.is_waiting() && peer.window.marks().empty() && peer.follower.is_level());
+         (peer.lag.is_waiting() && peer.window.marks().empty() && is_level(number));
 }
 
 void Replica::take_ping(std::uint32_t number, Frame frame, controlplane::Time now) {
@@ -100,12 +105,24 @@ Follower::Pace Replica::pace_of(const Peer& peer, std::uint64_t now_ns) const {
       .most_claims = window_bytes < kNarrowWindowBytes ? window_bytes / kClaimBytes : kMostClaims};
 }
 
-FrameBytes Replica::next_claims(Peer& peer, controlplane::Time now) const {
-  if (needs_mark(peer)) return encoded(mark(peer, now.monotonic_ns, false));
-  if (!peer.has_room(now.monotonic_ns)) return {};
-  FrameBytes frame = peer.follower.next(now.realtime_ns, pace_of(peer, now.monotonic_ns));
+FrameBytes Replica::next_paced(std::uint32_t number, controlplane::Time now) {
+  Peer& peer = *peers_[number];
+  if (needs_mark(number)) return encoded(mark(number, now.monotonic_ns, false));
+  if (!peer.greeted || !peer.has_room(now.monotonic_ns)) return {};
+  const auto leading = peer.is_of_version_1() ? std::nullopt : events_.take_leading(number);
+  FrameBytes frame = leading ? encoded(*leading) : next_in_turn(number, now);
+  if (frame == nullptr) frame = next_in_turn(number, now);
   if (frame != nullptr) peer.window.note_sent(frame->size());
   return frame;
+}
+
+FrameBytes Replica::next_in_turn(std::uint32_t number, controlplane::Time now) {
+  Peer& peer = *peers_[number];
+  if (std::exchange(peer.is_turn_of_claims, !peer.is_turn_of_claims))
+    return peer.follower.next(now.realtime_ns, pace_of(peer, now.monotonic_ns));
+  if (peer.is_of_version_1()) return {};
+  const std::optional<Frame> frame = events_.take_alternate(number, peer.window.limit_bytes() / 2);
+  return frame ? encoded(*frame) : nullptr;
 }
 
 void Replica::prepare_parts(std::uint64_t now_ns) {

@@ -89,6 +89,9 @@ struct Speaker final : ReplicaEvents {
   void fitting(std::uint32_t peer, const Fitting& fitting) override {
     later.emplace_back([this, peer, fitting] { expressions->receive(peer, fitting); });
   }
+  std::optional<Frame> take_alternate(std::uint32_t peer, std::size_t most_bytes) override {
+    return expressions->take_frame(peer, most_bytes);
+  }
   void work() {
     for (const auto& job : std::exchange(later, {}))
       job();
@@ -141,6 +144,25 @@ class ExpressionsTest : public ::testing::Test {
     }
   }
 
+  // Returns the bytes that a sends while b reads nothing, up to and including a question.
+  std::size_t bytes_until_question() {
+    std::size_t bytes = 0;
+    Frame question;
+    question.mutable_find()->set_number(1);
+    EXPECT_TRUE(a.router.replica->send(on_b, question));
+    while (const FrameBytes frame = a.router.replica->next(on_b, now)) {
+      bytes += frame->size();
+      unread.push_back(frame);
+    }
+    return bytes;
+  }
+  void read_again() {
+    for (const FrameBytes& frame : std::exchange(unread, {}))
+      ASSERT_TRUE(b.router.replica->receive(on_a, *frame, now));
+    settle();
+  }
+
+  std::vector<FrameBytes> unread;
   controlplane::Time now{1'000 * kNsPerSecond, 1'700'000'000 * kNsPerSecond};
   Speaker a{1, 100};
   Speaker b{2, 200};
@@ -250,6 +272,52 @@ TEST_F(ExpressionsTest, ManyTenantsNeedSeveralFrames) {
   connect();
   EXPECT_EQ(a.expressions->answers().find(id_of_name("a and b")).size(), fits.size());
   EXPECT_LE(longest, kMostFrameBytes);
+}
+
+TEST_F(ExpressionsTest, ARouterThatDoesNotReadIsSentTheStateInsteadOfTheHistory) {
+  b.addresses.use({"c and d"});
+  connect();
+  std::size_t bytes = 0;
+  for (std::uint32_t task = 0; task <= 10'000; ++task) {
+    a.addresses.use({"a and task/" + std::to_string(task)});
+    a.addresses.set("c and d", {{1, 1 + (task % 2)}});
+    a.work();
+    if (task % 1000 == 0) bytes += bytes_until_question();
+  }
+  EXPECT_LT(bytes, 10'000U);
+  b.addresses.set("a and task/10000", {{1, 3}});
+  read_again();
+  EXPECT_LT(frames, 10);
+  EXPECT_EQ(b.addresses.shared.size(), 1U);
+  EXPECT_EQ(a.known("a and task/10000"), "1=3");
+  EXPECT_EQ(b.known("c and d"), "1=1");
+}
+
+TEST_F(ExpressionsTest, QuestionsAndClaimsOvertakeALongList) {
+  connect();
+  std::vector<std::string> many;
+  for (int i = 0; i < 20'000; ++i)
+    many.push_back("a and task/" + std::to_string(i));
+  a.addresses.use(many);
+  a.work();
+  a.router.add(0, 1);
+  a.router.cut();
+  EXPECT_LT(bytes_until_question(), 70'000U);
+  EXPECT_TRUE(
+      std::ranges::any_of(unread, [](const auto& frame) { return decode(*frame)->has_changes(); }));
+  read_again();
+  EXPECT_EQ(b.addresses.shared.size(), many.size());
+}
+
+TEST_F(ExpressionsTest, AnExpressionThatReturnsBeforeItsEndWasSentIsAnsweredAgain) {
+  a.addresses.use({"a and b"});
+  b.addresses.set("a and b", {{1, 3}});
+  connect();
+  a.addresses.use({});
+  a.work();
+  a.addresses.use({"a and b"});
+  settle();
+  EXPECT_EQ(a.known("a and b"), "1=3");
 }
 
 // One router may have a thousand peers, and an expression the agents of many tenants.

@@ -282,6 +282,22 @@ TEST_F(ReplicaTest, ARouterReturnsWhileItIsForgotten) {
   EXPECT_EQ(mirror_of_a().repaired(), 0u);
 }
 
+TEST_F(ReplicaTest, StreamsThatAreTooShortForAllClaimsStillMakeProgress) {
+  for (std::uint64_t agent = 0; agent < 5 * kMostClaims; ++agent)
+    a->offer(agent, {"task/" + std::to_string(agent)});
+  a->cut();
+  bool is_whole = false;
+  for (int stream = 0; stream < 12 && !is_whole; ++stream) {
+    connect();
+    kinds.clear();
+    while (count(Frame::kPart) < 3 && (carry(*a, on_b, *b, on_a) || carry(*b, on_a, *a, on_b))) {
+    }
+    is_whole = mirror_of_a().is_whole();
+    disconnect();
+  }
+  expect_same();
+}
+
 TEST_F(ReplicaTest, BatchesKeepTheirDistance) {
   connect();
   settle();
