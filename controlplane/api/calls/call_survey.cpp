@@ -134,6 +134,7 @@ void Survey::name_agents(std::span<const ServiceSums> sums, bool deep) {
 std::vector<JudgedService> Survey::judge_all(std::span<const Rank> ranks, bool deep) {
   stats::Question question;
   question.set_deep(deep);
+  question.set_circuits(deep);
   std::vector<JudgedService> services;
   for (std::size_t at = 0; at < ranks.size(); at += kMostServicesAsked) {
     auto batch = sum(ranks.subspan(at, std::min(kMostServicesAsked, ranks.size() - at)), question);

@@ -1,6 +1,7 @@
 #include "controlplane/api/calls/service_rows.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "controlplane/delivery/calls/job_backlogs.hpp"
@@ -78,7 +79,8 @@ std::vector<Id> shown_members(const ServiceSums& sums, const std::map<Id, Replic
   for (const auto& [id, replica] : sums.members)
     shown.push_back(id);
   std::ranges::stable_sort(shown, std::greater(), [&](const Id& id) {
-    return std::pair(outliers.contains(id), sums.members.at(id).minute.calls);
+    return std::tuple(outliers.contains(id), sums.census.ejected.contains(id),
+                      sums.members.at(id).minute.calls);
   });
   shown.resize(std::min(shown.size(), kMostMembers));
   return shown;
@@ -115,6 +117,7 @@ void describe_members(const JudgedService& service, const KnownAgents& known,
     api::ServiceMember& member = *to.add_members();
     member.set_id(bytes_of(id));
     describe_replica(sums.members.at(id), faults[id], member);
+    if (member.problem().empty() && sums.census.ejected.contains(id)) member.set_problem("ejected");
     listed += member.calls();
     const auto agent = known.agents.find(id);
     if (agent == known.agents.end()) continue;

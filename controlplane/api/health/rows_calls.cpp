@@ -107,7 +107,8 @@ void replica_ejected(const Facts& facts, Found& found) {
         "service " + ejection.service,
         fmt::format("the circuit breaker keeps failing replicas out of rotation: {} (tenant {})",
                     fmt::join(parts, ", "), ejection.tenant),
-        fmt::format("repair or stop them: `sluice capability members '{}' --tenant {}`",
+        fmt::format("repair or stop them; see their names and errors: `sluice service show '{}' "
+                    "--tenant {}`",
                     ejection.service, ejection.tenant));
     finding.service = ejection.service;
     finding.tenant = ejection.tenant;

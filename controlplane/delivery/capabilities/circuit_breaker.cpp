@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <array>
 #include <iterator>
+#include <utility>
 
 #include "config/config.hpp"
 #include "config/process/log.hpp"
@@ -28,6 +29,18 @@ constexpr std::uint64_t kSettleNs = 60 * kNsPerSecond;
 constexpr std::uint64_t kRememberNs = 300 * kNsPerSecond;
 
 }  // namespace circuit_times
+
+namespace circuit_programs {
+namespace {
+
+// The program of a restored lease is 0, or unknown, until the agent registers again. Meanwhile, the
+// agent's UDP port stands for the program.
+std::uint16_t known_or_port(std::uint16_t program, const Agent& agent) {
+  return program != 0 ? program : agent.endpoint.port;
+}
+
+}  // namespace
+}  // namespace circuit_programs
 
 // Applies the rule that at most half of the replicas are ejected. All routers order the ejections
 // and claims in the same way, so they agree on which ones must give way.
@@ -97,8 +110,13 @@ bool CircuitBreaker::advance(const Key& key, Circuit& circuit) {
   using namespace circuit_times;
   if (circuit.stage == Stage::kLeft) return now_ns_ < circuit.until_ns;
   const std::uint32_t slot = agents_.find(key.first);
-  const bool has_left =
-      !groups_.is_member(key.second.first, slot) || program_of_(slot) != circuit.program;
+  bool has_left = !groups_.is_member(key.second.first, slot);
+  if (!has_left) {
+    const Agent& agent = agents_.at(slot);
+    const std::uint16_t program = circuit_programs::known_or_port(program_of_(slot), agent);
+    const std::uint16_t before = std::exchange(circuit.program, program);
+    has_left = before != program && before != agent.endpoint.port;
+  }
   if (has_left || !is_guarded(key.second)) {
     if (circuit.is_ejected()) put_back(key, circuit, has_left ? "replica_left" : "breaker_off");
     enter(key, circuit, Stage::kLeft, kAwaitNs);
@@ -170,12 +188,13 @@ void CircuitBreaker::suspect_outliers(const CircuitEvidence& evidence) {
         agents_.at(slot).tenant != evidence.key.second)
       continue;
     const std::string_view name = agents_.at(slot).name_view();
-    circuits_.try_emplace({id, evidence.key},
-                          Circuit{.service = evidence.name,
-                                  .replica = name.empty() ? to_string(id) : std::string(name),
-                                  .program = program_of_(slot),
-                                  .until_ns = now_ns_ + circuit_times::kRememberNs,
-                                  .errors = found.errors});
+    circuits_.try_emplace(
+        {id, evidence.key},
+        Circuit{.service = evidence.name,
+                .replica = name.empty() ? to_string(id) : std::string(name),
+                .program = circuit_programs::known_or_port(program_of_(slot), agents_.at(slot)),
+                .until_ns = now_ns_ + circuit_times::kRememberNs,
+                .errors = found.errors});
   }
 }
 

@@ -243,6 +243,7 @@ TEST_F(Breaker, UsesTheCallsAndReplicasOfOlderRouters) {
 }
 
 TEST_F(Breaker, ARestartedReplicaStartsAfresh) {
+  routers_[0].program_ = 100;
   start({0, 0, 0});
   for (const bool unregisters : {true, false}) {
     set("2", kBroken);
@@ -257,6 +258,44 @@ TEST_F(Breaker, ARestartedReplicaStartsAfresh) {
     pass(70);
     EXPECT_EQ(most_out_, 0U);
   }
+}
+
+// After a restart of the control plane, the program is unknown until the replica registers again.
+TEST_F(Breaker, ARestoredReplicaStaysOutWhenItRegistersAgain) {
+  start({0, 0, 0});
+  set("2", kBroken);
+  ASSERT_LT(until("01"), 15);
+  routers_[0].program_ = 100;
+  pass(2);
+  EXPECT_EQ(rotation(), "01");
+  EXPECT_EQ(ejections(), 1U);
+  ++routers_[0].program_;
+  EXPECT_LE(until("012"), 0.25);
+}
+
+TEST_F(Breaker, ARestoredReplicaReturnsWhenItRestartsAtAnotherPort) {
+  start({0, 0, 0});
+  set("2", kBroken);
+  ASSERT_LT(until("01"), 15);
+  routers_[0].program_ = 100;
+  routers_[0].start("2", "10.0.0.2:2");
+  EXPECT_LE(until("012"), 0.25);
+}
+
+TEST_F(Breaker, EveryRouterNamesTheEjectedReplicaOfAHealthyService) {
+  start({0, 1, 2});
+  set("2", kBroken);
+  ASSERT_LT(until("01"), 15);
+  pass(100);
+  ASSERT_EQ(ejections(), 3U);
+  pass(70);  // The third ejection outlasts the errors of the last trial.
+  const api::ShowServiceReply shown = show(0);
+  EXPECT_EQ(shown.service().health(), api::HEALTH_GOOD);
+  std::map<std::string, std::string> problems;
+  for (const api::ServiceMember& member : shown.members())
+    problems[member.name()] = member.problem();
+  EXPECT_EQ(problems, (std::map<std::string, std::string>{
+                          {"a/b/c/0", ""}, {"a/b/c/1", ""}, {"a/b/c/2", "ejected"}}));
 }
 
 TEST_F(Breaker, NoStateOutlivesTheReplica) {

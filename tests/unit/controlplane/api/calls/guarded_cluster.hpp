@@ -47,8 +47,8 @@ class Router : public MemberGroupsTest {
   using MemberGroupsTest::program_;
   using MemberGroupsTest::quit;
 
-  void start(const std::string& replica) {
-    join(full_name(replica), {"work", "other"}, kTenant);
+  void start(const std::string& replica, const char* endpoint = "10.0.0.2:1") {
+    join(full_name(replica), {"work", "other"}, kTenant, endpoint);
     answer("10.0.0.2", NextHop::State::kUp);
   }
   void tick(std::uint64_t now_ns) {
@@ -168,6 +168,12 @@ class GuardedCluster : public testing::Test {
       for (const GuardedService& service : router.breaker().services())
         sum += service.ejections;
     return sum;
+  }
+  api::ShowServiceReply show(std::uint32_t router) {
+    api::ShowServiceRequest request;
+    request.set_name(address_);
+    const auto asks = [&](const auto& sought) { return ask(router, sought); };
+    return calls::show_service(asks, request, now_ns_).value();
   }
 
   std::array<Router, kRouters> routers_;
