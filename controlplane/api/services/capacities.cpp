@@ -40,9 +40,11 @@ constexpr Row kRows[] = {
      [](const Subject& of) {
        return Fill{of.registry.agents().counts().of(of.id), of.tenant.agents};
      }},
-    {"addresses", "raise tenants[].addresses, or remove addresses with `sluice capability delete`",
+    {"addresses",
+     "raise tenants[].addresses, stop the agents that use them, or undo `sluice capability add`",
      [](const Subject& of) { return Fill{of.addresses.needed_of(of.id), of.tenant.addresses}; }},
-    {"selectors", "raise tenants[].selectors, or remove selectors with `sluice selector delete`",
+    {"selectors",
+     "raise tenants[].selectors, stop the agents that subscribe, or undo `sluice selector add`",
      [](const Subject& of) {
        return Fill{of.selectors.table().size_of(of.id), of.tenant.selectors};
      }},
