@@ -49,6 +49,7 @@ KernelChanges::Names KernelChanges::accepted() const {
 
 KernelOutcome KernelChanges::wait(const Names& accepted) {
   const auto deadline = std::chrono::steady_clock::now() + kernel_change::kLongestWait;
+  control_.run([this] { host_.retry_refused(); });
   for (;;) {
     auto outcome = control_.run([&]() -> std::optional<KernelOutcome> {
       if (host_.is_changing() && std::chrono::steady_clock::now() < deadline) return std::nullopt;

@@ -22,18 +22,18 @@ class KernelChanges {
  public:
   using Names = std::set<std::string>;
 
-  KernelChanges(ControlThread& control, const Host& host) : control_(control), host_(host) {}
+  KernelChanges(ControlThread& control, Host& host) : control_(control), host_(host) {}
 
   // Returns the configured entries that have not failed a change. Call this before a change.
   Names accepted() const;
-  // Waits for the kernel's answers, but only for a few seconds, because a driver can block it.
+  // Waits for fresh answers of the kernel, but only a few seconds, because a driver can block it.
   KernelOutcome wait(const Names& accepted);
 
  private:
   KernelOutcome judge(const Names& accepted);  // on the control thread
 
   ControlThread& control_;
-  const Host& host_;
+  Host& host_;
   Names failed_;  // used only on the control thread
 };
 

@@ -66,6 +66,11 @@ class Host final : public NextHops, public KernelListener {
     return has_interfaces() &&
            (kernel_.is_changing() || interfaces_.is_changing() || routes_.is_due());
   }
+  // Asks the kernel again for what it has refused, because the cause may be gone.
+  void retry_refused() {
+    interfaces_.retry_refused();
+    routes_.check_now();
+  }
   // Returns the configured addresses and routes, with an entry for each next hop.
   std::vector<KernelEntry> kernel_entries() const {
     std::vector<KernelEntry> entries;

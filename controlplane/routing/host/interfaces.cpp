@@ -378,6 +378,14 @@ void HostInterfaces::restore() {
   }
 }
 
+void HostInterfaces::retry_refused() {
+  for (Port& port : ports_) {
+    if (port.refused.empty()) continue;
+    port.refused.clear();
+    configure(port);
+  }
+}
+
 // ---- dumps -------------------------------------------------------------------------------------
 
 void HostInterfaces::dump_begins(Dump what) {

@@ -110,6 +110,8 @@ class HostInterfaces {
   // the kernel refused. Call this periodically and not at once, so that two programs that disagree
   // about an address do not keep each other busy.
   void restore();
+  // Asks the kernel at once for the addresses that it has refused, and forgets its earlier answers.
+  void retry_refused();
 
  private:
   static bool complete(const Port& port);

@@ -73,6 +73,31 @@ TEST_F(Uplinks, AChangeLastsUntilTheKernelHasItsAddressesAndRoutes) {
   EXPECT_TRUE(kernel_.routes.empty());
 }
 
+TEST_F(Uplinks, ARetryWaitsForANewAnswerToEachRefusal) {
+  const auto all_set = [this] {
+    return std::ranges::all_of(host_.kernel_entries(), [](const KernelEntry& entry) {
+      return entry.state == KernelEntry::State::kSet;
+    });
+  };
+  host_.set_routing({}, {{far_, ip("10.0.5.2"), {}}});
+  pass(50);
+  const AddressFact address{6, {ip("10.0.6.1"), 24}};
+  host_.address_gone(address);
+  host_.address_refused(address, EACCES);
+  host_.tick(now_ns_ += 50 * kNsPerMs);
+  ASSERT_FALSE(host_.is_changing());
+  ASSERT_FALSE(all_set());
+  kernel_.routes.clear();
+
+  host_.retry_refused();
+  host_.tick(now_ns_ += 50 * kNsPerMs);
+  EXPECT_TRUE(host_.is_changing()) << "the old refusal is no answer";
+  pass(50);
+  EXPECT_FALSE(host_.is_changing());
+  EXPECT_TRUE(all_set());
+  EXPECT_TRUE(kernel_.routes.contains(far_));
+}
+
 TEST_F(Uplinks, EachConfiguredEntryHasTheKernelsLatestAnswer) {
   using enum KernelEntry::State;
   const auto entry = [this](const std::string& name) {
