@@ -57,6 +57,7 @@ TEST_F(ToolCalls, TheServerGetsTheRequestInASlotOfTheFunction) {
   run(50 * kNsPerMs);
   ASSERT_EQ(one.begun, 1U);
   EXPECT_EQ(one.running.begin()->second->sent_to, address_of("mcp/shop"));
+  EXPECT_EQ(one.running.begin()->second->type, 0) << "a handler may pass the type on";
   run(260 * kNsPerMs);
   EXPECT_EQ(succeeded_, 3U);
 }

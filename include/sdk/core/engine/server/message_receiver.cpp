@@ -60,8 +60,10 @@ void MessageReceiver::deliver(Peer& peer, const Received& in, FragmentView frame
   const bool is_post = frame.is_post();
   tally_.count(is_post ? Counter::kReceivedUnconfirmed : Counter::kReceived);
   message->sent_to = addressed(in.envelope);
-  if (tool_call::is_routed(frame))
+  if (tool_call::is_routed(frame)) {
     message->function = std::exchange(message->sent_to, access_.tool_server_of(message->sent_to));
+    message->type = 0;  // as in a request to the server itself
+  }
   message->broadcast = broadcast_number(in.envelope, peer.incarnation(), frame.transfer());
   message->priority = in.envelope.traffic_class();
   admission_.arrived(*message, frame.transfer(), now_ns);
