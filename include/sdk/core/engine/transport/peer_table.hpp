@@ -88,6 +88,7 @@ class PeerTable {
   }
   // Returns the lower of credit() and downlink_share(), in KiB.
   std::uint16_t credit(const Peer& peer) const noexcept {
+    if (!has_many_peers_) return credit();
     return static_cast<std::uint16_t>(
         std::min<std::uint32_t>(credit(), std::max(downlink_share(peer) >> 10, 1U)));
   }

@@ -139,8 +139,7 @@ inline bool Sender::window_admits(std::uint64_t now_ns) {
 }
 
 [[gnu::noinline]] bool Sender::waits_on_long_path(std::uint64_t now_ns) noexcept {
-  if (probes_ != 0 || has_short_probe() || (ready_.empty() && waiting_.empty() && repairs_.empty()))
-    return false;
+  if (probes_ != 0 || has_short_probe()) return false;
   if (!ready_.empty() && ready_.front()->is_small_chunk() && waits_for_more_chunks(now_ns))
     return true;
   if (pacer_.admits(path_.pacing_rate(), now_ns)) return false;

@@ -61,7 +61,8 @@ class Sender {
   std::optional<Piece> next(std::uint32_t most, std::uint64_t now_ns, bool is_follower = false);
   // Returns whether the pacer delays the next datagram. If so, next_ns() includes the wait's end.
   bool waits_for_pacer(std::uint64_t now_ns) noexcept {
-    return path_.is_scaled() && waits_on_long_path(now_ns);
+    const bool has_queued = !ready_.empty() || !waiting_.empty() || !repairs_.empty();
+    return has_queued && path_.is_scaled() && waits_on_long_path(now_ns);
   }
   // Returns whether next() gives a short probe, which waits for nothing.
   bool has_short_probe() const noexcept { return short_probe_for_.message != nullptr; }
