@@ -57,6 +57,16 @@ TEST(TokenStreams, FillTheirDatagramsOnANarrowLink) {
     EXPECT_LT(tokens.p99_ms(1), 150) << text_of(tokens.line);
 }
 
+// The router's terms then cross the same queue, and can be older than 100 ms when they arrive.
+TEST(TokenStreams, FillTheirDatagramsOnTheSendersNarrowLink) {
+  for (const double ms : {20, 50, 150}) {
+    for (const double queue_kb : {30, 200}) {
+      const Tokens tokens{.line = {ms, 2, 2, queue_kb, queue_kb}, .is_sender_far = true};
+      EXPECT_LT(tokens.p99_ms(1), 5 * ms) << text_of(tokens.line);
+    }
+  }
+}
+
 TEST(TokenStreams, KeepUpWhenThePathBecomesLonger) {
   for (const std::uint64_t ms : {100, 160}) {
     const auto lengthen = [ms](Agenda& agenda, Line& line) {

@@ -434,7 +434,7 @@ void Driver::measure_round_trip(std::size_t index, const Envelope& answer, std::
   } else if (type == MessageType::kEchoReply && answer.source == router.id) {
     const std::uint64_t sent_ns = answer.routing_key.get();
     if (sent_ns < now_ns) router.watch.measured(now_ns - sent_ns);
-    if (index == router_ && sent_ns <= now_ns) handle_terms(answer.sequence.get(), sent_ns);
+    if (index == router_ && sent_ns <= now_ns) handle_terms(answer.sequence.get(), sent_ns, now_ns);
   }
   engine_.router().round_trip_ns = routers_[router_].watch.round_trip_ns();
 }
@@ -444,14 +444,15 @@ std::uint64_t Driver::terms_due_ns() const noexcept {
   return due_ns < engine_.needs_terms_until_ns() ? due_ns : kNever;
 }
 
-void Driver::handle_terms(std::uint32_t given, std::uint64_t asked_ns) {
+void Driver::handle_terms(std::uint32_t given, std::uint64_t asked_ns, std::uint64_t now_ns) {
   constexpr std::uint32_t kHeaderBytes = 48;
-  const auto until_ns = [&](std::uint32_t needed) {
-    return (given & needed) == needed ? asked_ns + kTermsNs : 0;
+  const auto until_ns = [given](std::uint32_t needed, std::uint64_t from_ns) {
+    return (given & needed) == needed ? from_ns + kTermsNs : 0;
   };
   RouterState& router = engine_.router();
-  router.runs_until_ns = until_ns(terms::kNoRules);
-  router.shares_until_ns = until_ns(terms::kNoRules | terms::kNoRate);
+  router.runs_until_ns = until_ns(terms::kNoRules, asked_ns);
+  router.shares_until_ns = until_ns(terms::kNoRules | terms::kNoRate, asked_ns);
+  router.shares_encrypted_until_ns = until_ns(terms::kNoRules | terms::kNoRate, now_ns);
   const std::uint32_t mtu = std::max(given & terms::kMtu, kHeaderBytes);
   const std::uint32_t bytes =
       std::max(engine_.options().datagram_bytes, std::min(interface_bytes_, mtu - kHeaderBytes));
@@ -462,7 +463,7 @@ void Driver::handle_terms(std::uint32_t given, std::uint64_t asked_ns) {
 // The way to the router is new, or may have changed.
 void Driver::forget_terms() {
   interface_bytes_ = network_.interface_bytes(router_);
-  handle_terms(0, 0);
+  handle_terms(0, 0, 0);
   mtu_questions_ =
       interface_bytes_ > std::max(engine_.options().datagram_bytes, PathSize::kUsualMtu) ? 3 : 0;
 }

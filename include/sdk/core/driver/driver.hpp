@@ -210,7 +210,7 @@ class Driver {
   void send_echo(std::size_t router, std::uint64_t now_ns);
   // Applies the router's terms (sluice/wire/terms.hpp) to the engine: the size of jumbo frames, and
   // whether messages may be batched, which holds for 100 ms from `asked_ns`.
-  void handle_terms(std::uint32_t given, std::uint64_t asked_ns);
+  void handle_terms(std::uint32_t given, std::uint64_t asked_ns, std::uint64_t now_ns);
   // Discards the terms after a change of the path, reads the interface's MTU again, and plans to
   // ask for jumbo frames if it allows them.
   void forget_terms();

@@ -91,6 +91,8 @@ TEST_F(SharingTest, MessagesShareADatagramAsFarAsBothAgentsAndTheRouterAllow) {
   EXPECT_EQ(send(known({}), 8, 600), 4U) << "also from a local port";
   world_[asker_].router().shares_until_ns = 0;
   EXPECT_EQ(send(known(), 8, 100), 8U);
+  world_[asker_].router().shares_encrypted_until_ns = kNever;
+  EXPECT_EQ(send(known(), 8, 100), 8U) << "a rule could read these";
   run(kNsPerSecond);
   for (Member& one : members_)
     EXPECT_TRUE(has_each_once(one, 8));

@@ -88,6 +88,9 @@ struct RouterState {
   // several messages in one datagram.
   std::uint64_t runs_until_ns = 0;
   std::uint64_t shares_until_ns = 0;
+  // The same for encrypted datagrams, counted from the answer's arrival. A rule sees only their
+  // envelope, so its verdict would be the same for each of their messages.
+  std::uint64_t shares_encrypted_until_ns = 0;
   std::uint64_t cluster_round_trip_ns = 0;  // from this router to the most distant one
 
   // Returns whether the router has recently said that the tenant has no content rules. The time

@@ -120,7 +120,7 @@ void FrameWriter::write_refusal(const Refusal& refusal, Datagram& out, std::uint
 
 [[gnu::always_inline]] inline std::optional<Sender::Piece> FrameWriter::next_fragment(
     Peer& peer, std::uint64_t now_ns) {
-  if (peer.wait_for_pacing(now_ns)) return std::nullopt;
+  if (peer.wait_for_pacing(now_ns) || peer.sender().idle()) return std::nullopt;
   auto fragment = peer.sender().next(
       size_limit_.fragment_bytes(std::min(inputs_.router.jumbo_bytes, peer.jumbo_bytes())), now_ns);
   if (fragment && throttle_.is_on() && (fragment->message->flags & frame_flag::kReply) == 0) {
@@ -195,7 +195,8 @@ void FrameWriter::coalesce(Peer& peer, const Sender::Piece& first, Datagram& out
                                       std::max(peer.jumbo_bytes(), PathSize::kEthernet) - head);
   auto used = static_cast<std::uint32_t>(out.body.size());
   if (!peer.sender().has_follower(first, used, most, now_ns)) return;
-  const bool may_share = now_ns < inputs_.router.shares_until_ns;
+  const bool may_share = now_ns < inputs_.router.shares_until_ns ||
+                         (now_ns < inputs_.router.shares_encrypted_until_ns && peer.is_encrypted());
   if (may_share || ++missed_chances_ % kWorthAsking == 0 || peer.sender().path().has_queue())
     needs_terms_ = true;
   if (!may_share) return;

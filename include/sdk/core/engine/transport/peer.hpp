@@ -131,9 +131,9 @@ class Peer {
   }
   // Returns whether payloads to the peer may be compressed. Encrypted ones may not, because their
   // length would reveal something about their content.
-  bool expands() const noexcept {
-    return supports(agent_feature::kCompression) && (!identity_ || identity_->is_readable());
-  }
+  bool expands() const noexcept { return supports(agent_feature::kCompression) && !is_encrypted(); }
+  // Returns whether routers cannot read the payloads to the peer.
+  bool is_encrypted() const noexcept { return identity_ && !identity_->is_readable(); }
 
   // Returns for how long this agent tolerates the peer's silence, or 0 for the default.
   std::uint64_t idle_timeout_ns() const noexcept { return idle_timeout_ns_; }
