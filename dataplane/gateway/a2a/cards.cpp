@@ -69,8 +69,7 @@ class CardHandler final : public Handler {
          .member = member,
          .timeout_ms = kCardPatienceMs,
          // With the policy hash, clients that share a pass still spread over the members.
-         .conversation =
-             is_call_ ? exchange_.caller().default_conversation() : exchange_.clock().now_ns(),
+         .conversation = is_call_ ? std::nullopt : std::optional(exchange_.clock().now_ns()),
          .type = a2a_version_of(request),
          .repeatable = true,
          .joined = true,

@@ -42,7 +42,8 @@ class ClientAgent final : public FleetCaller, private agentlib::Network {
 
   // These functions implement FleetCaller, in options.cpp, calls.cpp, counting.cpp and lookups.cpp.
   std::uint16_t tenant() const override { return account_->pass.claims.tenant; }
-  std::uint64_t default_conversation() const override { return account_->conversation; }
+  // Returns the conversation key for calls that name none. Each pass and each user has its own.
+  std::uint64_t default_conversation() const { return account_->conversation; }
   bool limits_calls() const override { return rights_->limits_calls(); }
   bool may_call(std::string_view name) const override { return rights_->may_call(name); }
   bool may_reach(std::string_view name) const override { return rights_->may_reach(name); }

@@ -69,8 +69,9 @@ struct Ask {
   std::optional<Id> member = std::nullopt;
   Mode mode = Mode::kRequest;
   std::uint32_t timeout_ms = 0;  // With 0, there is no limit while the other agent is alive.
-  // This routing key keeps related calls at one replica. 0 means none.
-  std::uint64_t conversation = 0;
+  // This routing key keeps related calls at one replica. 0 means none. The default is the caller's
+  // own key, so that all requests for a caller reach the replica that has its state.
+  std::optional<std::uint64_t> conversation = std::nullopt;
   std::uint16_t type = 0;  // The application defines the message type.
   // The call is idempotent, so it may be sent again even if it may have run.
   bool repeatable = false;
@@ -151,9 +152,6 @@ using OnAnswer = std::function<void(const std::expected<std::string_view, Failur
 class FleetCaller {
  public:
   virtual std::uint16_t tenant() const = 0;
-  // Returns the conversation key for HTTP calls that name none. Each pass and each user has its
-  // own.
-  virtual std::uint64_t default_conversation() const = 0;
   // Returns whether the pass or a user's grants restrict which capabilities may be called.
   virtual bool limits_calls() const = 0;
   // Returns whether the pass and the grants both allow every call to this capability.

@@ -51,7 +51,7 @@ std::expected<agentlib::CallOptions, Failure> ClientAgent::options_of(const Ask&
   if (ask.traces_route && !limits_calls()) options.flags |= SLUICE_TRACE;
   if (ask.timeout_ms != 0) options.deadline_ns = now_ns() + ask.timeout_ms * kNsPerMs;
   if (ask.function.empty()) options.type = ask.type;
-  options.conversation = ask.conversation;
+  options.conversation = ask.conversation.value_or(default_conversation());
   options.priority = ask.priority;
   options.parent = ask.parent;
   options.wait_ns = ask.wait_ms * kNsPerMs;

@@ -70,6 +70,7 @@ class JobCall final : public Handler {
         {.to = job_client::kDaemon,
          .payload = next.payload,
          .timeout_ms = next.timeout_ms,
+         .conversation = 0,
          .joined = true,
          .borrows = true,
          .wait_ms = next.wait_ms,

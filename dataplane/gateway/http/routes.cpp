@@ -175,7 +175,6 @@ std::expected<Ask, Failure> ask_of(Exchange& exchange, const CallAddress& addres
       .payload = request.body,
       .member = address.member,
       .mode = selector_mode_of(std::string_view(request.path).substr(1)).value_or(Mode::kRequest),
-      .conversation = exchange.caller().default_conversation(),
       .type = a2a_version_of(request),
       .joined = address.to.starts_with('*'),
       .borrows = true,

@@ -338,7 +338,6 @@ class CallHandler final : public RequestHandler {
   }
 
   void call(Ask ask, std::function<void(const Part&)> take) {
-    ask.conversation = exchange_.caller().default_conversation();
     ask.context = exchange_.context();
     if (CallRecord* record = exchange_.record()) {
       record->to = for_record(ask.to);

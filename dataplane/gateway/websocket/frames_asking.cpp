@@ -13,7 +13,7 @@ namespace {
 
 // `to` keeps the text to which the result points.
 std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
-  Ask ask{.to = {}, .payload = frame.payload, .more = !frame.is_last};
+  Ask ask{.to = {}, .payload = frame.payload, .conversation = 0, .more = !frame.is_last};
   const auto read = [](const Json& value, auto& number) {
     using Number = std::remove_reference_t<decltype(number)>;
     const auto found = number_up_to(value, std::numeric_limits<Number>::max());
@@ -35,7 +35,7 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
     } else if (name == "conversation") {
       const auto text = value.text();
       if (text) ask.conversation = agent::conversation_key(*text);
-      is_valid = text || read(value, ask.conversation);
+      is_valid = text || read(value, *ask.conversation);
     } else if (name == "repeatable") {
       ask.repeatable = value.is_true();
     } else if (name == "eager") {

@@ -46,6 +46,15 @@ is "and finds it again at the other endpoint" "$(carts /mcp shop__add)" 'own own
 is "each caller and each bridge has one session" "$(sessions)" $((${#credential_of[@]} + 3))
 is "a caller's list comes from its session" \
   "$(rpc user1 /mcp/shop tools/list | jq -r '[.result.tools[].name] | unique | join(" ")')" 'add ask remove-user1'
+# The gateway fetches these lists itself, and each could come from the wrong replica by chance.
+merged_lists() {
+  local user
+  for user in "${users[@]}"; do
+    rpc "$user" /mcp tools/list | jq -r '[.result.tools[].name | select(startswith("shop__remove"))] | join(" ")' |
+      sed "s/-$user\$/-own/"
+  done | sort -u
+}
+becomes "and so does its merged list" shop__remove-own merged_lists
 
 stop first
 check "a failover mixes no carts" prints '' sed -E '/^own( own own)?$/d' <(carts /mcp/shop add)

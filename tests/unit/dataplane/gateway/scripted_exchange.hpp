@@ -50,7 +50,6 @@ class ScriptedCaller final : public FleetCaller {
   ScriptedCaller& operator=(const ScriptedCaller&) = delete;
 
   std::uint16_t tenant() const override { return 1; }
-  std::uint64_t default_conversation() const override { return 7; }
   bool limits_calls() const override { return true; }
   bool may_call(std::string_view capability) const override {
     return !capability.contains("secret");
