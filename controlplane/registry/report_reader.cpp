@@ -49,6 +49,18 @@ bool read_member(const std::string& bytes, MemberCalls& to) {
          });
 }
 
+void read_parents(const agent::CallRow& from, std::vector<ParentCalls>& to) {
+  for (const agent::ParentCalls& parent : from.parents()) {
+    if (to.size() == CallRow::kMostParents) break;
+    to.push_back({{.calls = parent.calls(),
+                   .failed = parent.failed(),
+                   .caller_faults = parent.caller_faults(),
+                   .cancelled = parent.cancelled(),
+                   .overdue = parent.overdue()},
+                  parent.address()});
+  }
+}
+
 bool read_error(const agent::CallError& from, LastError& to) {
   to = {.reason = failure_of(from.reason()),
         .code = static_cast<std::uint16_t>(from.code()),
@@ -73,6 +85,7 @@ bool read_row(const agent::CallRow& from, CallRow& to) {
   to.members.reserve(from.members_size());
   for (const std::string& member : from.members())
     if (!read_member(member, to.members.emplace_back())) return false;
+  read_parents(from, to.parents);
   const bool has_name = to.target != CallTarget::kId && to.target != CallTarget::kOther;
   return from.failed_size() % 2 == 0 && has_name != from.name().empty() &&
          read_text(from.name(), kMaxRowNameBytes, to.name) &&

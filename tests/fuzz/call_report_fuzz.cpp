@@ -28,6 +28,7 @@ void check(const CallRow& row) {
   FUZZ_REQUIRE(!to_string(row.kind).empty() && !to_string(row.target).empty());
   check_text(row.name, kMaxRowNameBytes);
   check_text(row.tool, kMaxToolBytes);
+  FUZZ_REQUIRE(row.parents.size() <= CallRow::kMostParents);
   checked_sum(row.waited);
   checked_sum(row.taken);
   if (!row.last_error) return;
@@ -53,6 +54,8 @@ void try_writing(CallReportReader& reader, std::string_view input) {
       row.taken.add(bucket_begin_us(byte / 2));
       MemberCalls* member = row.member(Id{{byte}});
       ++(member != nullptr ? member->calls : row.calls_at_other_members);
+      if (ParentCalls* parent = row.parent(std::uint64_t{byte} << 48, byte % 2 == 0))
+        parent->add(Outcomes<std::uint32_t>{.calls = UINT32_MAX, .failed = byte});
     }
     const Id failed{{1}};
     counts.fail(row, CallFailure::kHandlerError, UINT16_MAX, &failed, line, 1, failed);

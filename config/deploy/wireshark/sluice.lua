@@ -209,7 +209,9 @@ local messages = {
     {"failed", "bytes"}, {"waited", "bytes"}, {"waited_sum_us", "long"}, {"taken", "bytes"}, {"taken_sum_us", "long"},
     {"members", "bytes"}, {"calls_at_other_members", "number"}, {"last_error", "CallError"},
     {"client_errors", "number"}, {"period_ms", "number"}, {"abandoned", "number"}, {"open", "number"},
-    {"overdue", "number"}},
+    {"overdue", "number"}, {"parents", "ParentCalls"}},
+  ParentCalls = {{"address", "wide"}, {"calls", "number"}, {"failed", "number"}, {"caller_faults", "number"},
+    {"cancelled", "number"}, {"overdue", "number"}},
   CallError = {{"reason", "number"}, {"code", "number"}, {"member", "ids"}, {"text", "string"}, {"trace_id", "bytes"}},
 }
 local payload_of = {"Register", [REGISTER_REPLY] = "RegisterReply", [3] = "Unregister", [4] = "Resolve",

@@ -1,9 +1,11 @@
 #include "controlplane/api/calls/call_sums.hpp"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "sluice/base/bytes.hpp"
+#include "sluice/base/names.hpp"
 
 namespace sluice::calls {
 namespace {
@@ -14,6 +16,10 @@ constexpr std::size_t kMostSummed = 1024;  // entries of a list, from all router
 template <class Map>
 typename Map::mapped_type* entry_of(Map& map, const typename Map::key_type& key) {
   return map.size() < kMostSummed || map.contains(key) ? &map[key] : nullptr;
+}
+
+auto severity_of(const Incident& incident) {
+  return std::tuple(incident.health, incident.episodes, !incident.cause.empty());
 }
 
 }  // namespace
@@ -43,6 +49,8 @@ bool KnownAgents::has_gone(const Id& id) const {
 
 ServiceSums::ServiceSums(ServiceKey service) : key(std::move(service)) {
   if (key.kind == ServiceKind::kName) served_by.insert(key.name);
+  if (key.kind == ServiceKind::kCapability && check_capability_name(key.name))
+    address = load<Big64>(id_of_name(key.name).bytes.data()).get() >> 8;
 }
 
 bool ServiceSums::add(const stats::Service& from) {
@@ -60,6 +68,10 @@ bool ServiceSums::add(const stats::Service& from) {
   calls::add(from.absences(), absences);
   for (const auto& caller : from.callers())
     if (auto* to = entry_of(callers, safe_text(caller.name()))) calls::add(caller.outcomes(), *to);
+  for (const auto& parent : from.parents()) {
+    if (auto* to = entry_of(parents, {safe_text(parent.program()), parent.address()}))
+      calls::add(parent.outcomes(), *to);
+  }
   for (const auto& member : from.called_members()) {
     if (member.id().size() != sizeof(Id)) continue;
     if (auto* to = entry_of(members, load<Id>(member.id().data()))) {
@@ -71,9 +83,8 @@ bool ServiceSums::add(const stats::Service& from) {
     error_percent = std::max(error_percent.value_or(0), from.error_percent());
   if (from.has_slow_factor()) slow_factor = std::max(slow_factor.value_or(0), from.slow_factor());
   if (from.has_incident()) {
-    const Incident& its = stored.emplace_back(read(from.incident()));
-    if (std::pair(its.health, its.episodes) > std::pair(before.health, before.episodes))
-      before = its;
+    stored.push_back({read(from.incident()), from.incident().knows_parents()});
+    if (severity_of(stored.back().incident) > severity_of(before)) before = stored.back().incident;
   }
   incident_changed = incident_changed || from.incident_changed();
   reached += from.reached();
@@ -105,6 +116,14 @@ void ServiceSums::Details::add(const stats::Service& from) {
     calls::add(step.failed(), to.sums.failed);
     calls::add(step.taken(), to.taken);
   }
+}
+
+bool ServiceSums::has_stored(const Incident& incident) const {
+  Incident without_cause = incident;
+  without_cause.cause.clear();
+  return std::ranges::all_of(stored, [&](const Stored& one) {
+    return one.incident == (one.has_cause ? incident : without_cause);
+  });
 }
 
 void ServiceSums::add_member(const Id& id) {

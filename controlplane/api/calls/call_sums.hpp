@@ -32,6 +32,10 @@ struct ServiceSums {
   struct Replica : RecentOutcomes {
     std::uint64_t open = 0;
   };
+  struct Stored {
+    Incident incident;
+    bool has_cause = true;  // The cause at a router of an earlier release is unknown.
+  };
   struct Tool {
     Figures recent;
     Figures total;
@@ -57,15 +61,19 @@ struct ServiceSums {
   bool add(const stats::Service& from);
   // Lists members that need not have had a call.
   void add_member(const Id& id);
+  // Returns whether all routers have stored this incident.
+  bool has_stored(const Incident& incident) const;
 
   ServiceKey key;
+  // The requests to this service have this ParentCalls::address.
+  std::uint64_t address = 0;
   std::string tenant_name;
   std::optional<std::uint64_t> member_count;
   std::set<std::string> served_by;
   // All routers use the highest thresholds that any of them has configured.
   std::optional<std::uint32_t> error_percent;
   std::optional<std::uint32_t> slow_factor;
-  std::vector<Incident> stored;   // by the routers
+  std::vector<Stored> stored;     // by the routers
   Incident before;                // is the most severe of these
   bool incident_changed = false;  // within the last minute
   CallRates rates;
@@ -74,6 +82,7 @@ struct ServiceSums {
   RecentOutcomes judged;
   RecentOutcomes absences;
   std::map<std::string, RecentOutcomes> callers;
+  std::map<ParentKey, RecentOutcomes> parents;
   std::map<Id, Replica> members;
   std::uint64_t reached = 0;
   bool never_served = true;

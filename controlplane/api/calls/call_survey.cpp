@@ -163,9 +163,7 @@ void Survey::store_incidents(std::span<const JudgedService> services) {
   stats::Question question;
   for (const JudgedService& service : services) {
     const Incident& incident = service.verdict.incident;
-    if (std::ranges::all_of(service.sums.stored,
-                            [&](const Incident& one) { return one == incident; }))
-      continue;
+    if (service.sums.has_stored(incident)) continue;
     stats::Incident& told = *question.add_incidents();
     write(service.sums.key, *told.mutable_key());
     write(incident, told);

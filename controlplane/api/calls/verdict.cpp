@@ -174,13 +174,13 @@ bool is_delayed(const JudgedService& service) {
                               [](const auto& one) { return one.second == ReplicaFault::kFails; });
 }
 
-// Returns the calls that the programs of `caller` have made to `callee`. A program that serves both
-// does not count, because its calls may come from any of its handlers.
+// Returns the calls to `callee` for which the handlers of `caller` have waited. Only a program that
+// serves `caller` can say so.
 RecentOutcomes calls_between(const ServiceSums& caller, const ServiceSums& callee) {
   RecentOutcomes sum;
-  for (const auto& [name, calls] : callee.callers) {
-    if (callee.key.tenant != caller.key.tenant || !caller.served_by.contains(name)) continue;
-    if (callee.served_by.contains(name)) continue;
+  if (&callee == &caller || callee.key.tenant != caller.key.tenant) return sum;
+  for (const auto& [parent, calls] : callee.parents) {
+    if (parent.address != caller.address || !caller.served_by.contains(parent.program)) continue;
     sum.minute.add(calls.minute);
     sum.streak += calls.streak;
   }
@@ -223,10 +223,10 @@ bool can_cause(const JudgedService& callee, const JudgedService& caller) {
          !callee.sums.before.cause.empty();
 }
 
-// Whether the programs of `caller` lose enough calls to `callee` to account for its own problem.
+// Whether the handlers of `caller` lose enough calls to `callee` to account for its own problem.
 // Their calls are cancelled when their own callers give up.
 bool explains(const JudgedService& callee, const JudgedService& caller) {
-  if (&callee == &caller || !can_cause(callee, caller)) return false;
+  if (!can_cause(callee, caller)) return false;
   const RecentOutcomes made = calls_between(caller.sums, callee.sums);
   const std::uint64_t lost =
       std::max(made.streak, made.minute.errors()) + made.minute.cancelled + made.minute.overdue;
@@ -235,6 +235,7 @@ bool explains(const JudgedService& callee, const JudgedService& caller) {
   const Figures& figures = caller.sums.recent;
   const std::uint64_t of_handlers =
       std::min(own.errors(), figures.failed[std::to_underlying(CallFailure::kHandlerError)] +
+                                 figures.failed[std::to_underlying(CallFailure::kToolError)] +
                                  figures.handler_failures);
   return lost != 0 &&
          (HealthTuning::kHandlerErrorsPerLostCall * lost) + HealthTuning::kHandlerErrorMargin >=

@@ -123,7 +123,12 @@ void CallStats::store_incidents(const stats::Question& question, std::uint32_t n
   for (const stats::Incident& incident : question.incidents()) {
     const auto key = read(incident.key());
     if (ServiceCalls* calls = key ? table_.find(key->tenant, key->kind, key->name) : nullptr) {
-      calls->incident = read(incident);
+      Incident told = read(incident);
+      // A router of an earlier release can neither set a cause nor remove that of a lasting
+      // problem.
+      if (!incident.knows_parents() && told.health != Health::kIdle)
+        told.cause = calls->incident.cause;
+      calls->incident = std::move(told);
       calls->incident_s = now_s;
     }
   }

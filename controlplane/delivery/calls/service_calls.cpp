@@ -6,8 +6,8 @@
 namespace sluice::calls {
 namespace {
 
-// Returns the entry for a caller or member, or null if the list has no room. In a full list, one
-// that fails takes the place of one that does not, so the one bad member of a thousand is found.
+// Returns the entry for a caller, parent or member, or null if there is no room. In a full list,
+// one that fails replaces one that does not, so the one bad member of a thousand is found.
 template <class Entry, class Key, class Sought>
 Entry* place_in(std::vector<Entry>& list, std::size_t most, Key Entry::* key, const Sought& sought,
                 bool fails, std::uint32_t now_s) {
@@ -67,6 +67,7 @@ void ServiceCalls::add(const CallRow& row, const ReportArrival& at) {
                              has_trouble(outcomes), at.now_s))
     entry->outcomes.add(outcomes, at.now_s);
   add_members(row, outcomes, at.now_s);
+  if (!row.parents.empty()) add_parents(row, at);
   was_served = was_served || (reached_in(row) != 0 && absences_in(row) < row.calls);
 }
 
@@ -84,6 +85,18 @@ void ServiceCalls::add_members(const CallRow& row, const Outcomes<std::uint64_t>
       entry->outcomes.add(own, now_s);
   }
   reached_.add(reached, now_s);
+}
+
+void ServiceCalls::add_parents(const CallRow& row, const ReportArrival& at) {
+  ParentKey key{std::string(at.service)};
+  for (const ParentCalls& parent : row.parents) {
+    key.address = parent.address;
+    Outcomes<std::uint64_t> own;
+    own.add(parent);
+    if (auto* entry =
+            place_in(parents_, kMostParents, &Parent::key, key, parent.has_lost_calls(), at.now_s))
+      entry->outcomes.add(own, at.now_s);
+  }
 }
 
 // A step gets one report of a steady caller, or two, or three. So for rates, the calls of a report

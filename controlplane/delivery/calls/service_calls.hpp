@@ -3,6 +3,7 @@
 // uses it, and supplies the time.
 #pragma once
 
+#include <compare>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
@@ -18,6 +19,7 @@ namespace sluice::calls {
 
 inline constexpr std::size_t kMostCallers = 32;
 inline constexpr std::size_t kMostMembers = 64;
+inline constexpr std::size_t kMostParents = 32;
 inline constexpr std::size_t kMostTools = 128;
 inline constexpr std::size_t kMostErrors = 10;
 inline constexpr std::string_view kOtherName = "(other)";
@@ -36,6 +38,14 @@ struct ReportArrival {
   std::uint32_t interval_s = 0;
 };
 
+// Identifies the handlers that have waited for calls.
+struct ParentKey {
+  std::string program;        // organisation/namespace/service
+  std::uint64_t address = 0;  // See ParentCalls.
+
+  friend auto operator<=>(const ParentKey&, const ParentKey&) = default;
+};
+
 struct CallRates {
   double calls = 0;
   double failed = 0;
@@ -45,6 +55,10 @@ class ServiceCalls {
  public:
   struct Caller {
     std::string name;
+    OutcomeWindow outcomes;
+  };
+  struct Parent {
+    ParentKey key;
     OutcomeWindow outcomes;
   };
   struct Member {
@@ -101,6 +115,7 @@ class ServiceCalls {
     return now_s - member.open_s <= (interval_s_ * 3 / 2) + 1 ? member.open : 0;
   }
   const std::vector<Caller>& callers() const { return callers_; }
+  const std::vector<Parent>& parents() const { return parents_; }
   const std::vector<Member>& members() const { return members_; }
   // The latest error comes first.
   const std::vector<Failure>& errors() const { return errors_; }
@@ -131,6 +146,7 @@ class ServiceCalls {
   // Adds a row to judged() and absences(), taking into account whether the service had members.
   void judge(const CallRow& row, Outcomes<std::uint64_t> outcomes, const ReportArrival& at);
   void add_members(const CallRow& row, const Outcomes<std::uint64_t>& all, std::uint32_t now_s);
+  void add_parents(const CallRow& row, const ReportArrival& at);
   void add_error(const CallRow& row, const ReportArrival& at);
   bool has_suspect_member(std::uint32_t now_s) const;
 
@@ -149,6 +165,7 @@ class ServiceCalls {
   OutcomeWindow absences_;
   OutcomeWindow reached_;
   std::vector<Caller> callers_;
+  std::vector<Parent> parents_;
   std::vector<Member> members_;
   std::vector<Failure> errors_;
   StepRing<Step, kHistorySteps + kLongestSpreadS / kStepS + 1> history_;

@@ -143,6 +143,7 @@ std::optional<ServiceKey> read(const stats::Key& key) {
 void write(const Incident& incident, stats::Incident& to) {
   to.set_health(std::to_underlying(incident.health));
   to.set_cause(incident.cause);
+  to.set_knows_parents(true);
   to.set_episodes(incident.episodes);
   to.set_worst(std::to_underlying(incident.worst));
   to.set_cooling_down(incident.is_cooling_down);
@@ -157,7 +158,7 @@ Incident read(const stats::Incident& incident) {
   if (std::max(incident.health(), incident.worst()) > std::to_underlying(Health::kMissing))
     return {};
   Incident found{.health = static_cast<Health>(incident.health()),
-                 .cause = safe_text(incident.cause()),
+                 .cause = incident.knows_parents() ? safe_text(incident.cause()) : "",
                  .episodes = incident.episodes(),
                  .worst = static_cast<Health>(incident.worst()),
                  .is_cooling_down = incident.cooling_down()};
@@ -193,6 +194,14 @@ void write(const ServiceCalls& calls, std::uint32_t now_s, bool deep, stats::Ser
     if (!recent.is_active()) continue;
     auto& told = *to.add_callers();
     told.set_name(caller.name);
+    write_outcomes(recent, *told.mutable_outcomes());
+  }
+  for (const ServiceCalls::Parent& parent : calls.parents()) {
+    const RecentOutcomes recent = calls.recent(parent.outcomes, now_s);
+    if (!recent.is_active()) continue;
+    auto& told = *to.add_parents();
+    told.set_program(parent.key.program);
+    told.set_address(parent.key.address);
     write_outcomes(recent, *told.mutable_outcomes());
   }
   for (const ServiceCalls::Member& member : calls.members()) {

@@ -139,6 +139,16 @@ struct MemberCalls : Outcomes<std::uint32_t> {
   Id id;
 };
 
+// Counts the nested requests that ended or were overdue while their parent request was unanswered.
+// Only `calls`, `failed`, `caller_faults`, `cancelled` and `overdue` are reported.
+struct ParentCalls : Outcomes<std::uint32_t> {
+  // The parents were sent to the capability whose id begins with these 7 bytes. It is 0 if they
+  // were addressed by name or by an expression.
+  std::uint64_t address = 0;
+
+  bool has_lost_calls() const noexcept { return errors() + cancelled + overdue != 0; }
+};
+
 struct LastError {
   CallFailure reason = CallFailure::kOther;
   std::uint16_t code = 0;  // This is the handler's error code.
@@ -153,6 +163,7 @@ struct LastError {
 // failures without calls.
 struct CallRow {
   static constexpr std::size_t kMostMembers = 32;
+  static constexpr std::size_t kMostParents = 32;
 
   // The kind, target, name and tool together form the row's key.
   CallKind kind = CallKind::kRequest;
@@ -177,6 +188,7 @@ struct CallRow {
   // These calls went to replicas that did not fit into `members`.
   std::uint32_t calls_at_other_members = 0;
   std::optional<LastError> last_error = {};  // A cancellation is never recorded here.
+  std::vector<ParentCalls> parents = {};
 
   std::uint32_t failed_as(CallFailure reason) const noexcept {
     return failed[static_cast<std::size_t>(reason)];
@@ -186,6 +198,17 @@ struct CallRow {
     for (MemberCalls& known : members)
       if (known.id == id) return &known;
     return members.size() < kMostMembers ? &members.emplace_back(MemberCalls{{}, id}) : nullptr;
+  }
+  // Finds or adds the counts of this parent address. If `parents` is full, a call that `is_lost`
+  // replaces an entry without lost calls. Otherwise, the result is then nullptr.
+  ParentCalls* parent(std::uint64_t address, bool is_lost) {
+    for (ParentCalls& known : parents)
+      if (known.address == address) return &known;
+    if (parents.size() < kMostParents) return &parents.emplace_back(ParentCalls{{}, address});
+    if (!is_lost) return nullptr;
+    for (ParentCalls& known : parents)
+      if (!known.has_lost_calls()) return &(known = {{}, address});
+    return nullptr;
   }
 };
 

@@ -26,7 +26,17 @@ enum : std::uint8_t {
   kPeriod,
   kAbandoned,
   kOpen,
-  kOverdue
+  kOverdue,
+  kParent
+};
+// These are the fields of the message in kParent.
+enum : std::uint8_t {
+  kParentAddress = 1,
+  kParentCalls,
+  kParentFailed,
+  kParentCallerFaults,
+  kParentCancelled,
+  kParentOverdue
 };
 // These are the fields of the message in kError.
 enum : std::uint8_t { kErrorReason = 1, kErrorCode, kErrorMember, kErrorText, kErrorTrace };

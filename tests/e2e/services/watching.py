@@ -174,6 +174,43 @@ async def outages(scene, members):
     tasks.exception()
 
 
+async def causes(scene):
+    """Each way serves one link of a chain that ends at "root". It also serves a service that fails by itself, after
+    a detached call to "root"."""
+    ways = [way for way in WAYS.values() if way.serves]
+    agents = [await make_agent(scene, f"link-{way.name}", way, ROUTERS[n % 3]) for n, way in enumerate(ways)]
+    links, own = ([f"{kind}/{way.name}" for way in ways] for kind in ("link", "own"))
+    user, root = [await make_agent(scene, name, C, "t") for name in ("user", "root")]
+    for agent, capability in [*zip(agents, links), *zip(agents, own), (root, "root")]:
+        await agent.serve(capability)
+
+    async def fail_at_root(call):
+        (await root.begins(call)).tell("fail", text="no")
+        await call.end()
+
+    async def call_all():
+        call = first = user.request("@" + links[0])
+        for agent, callee in zip(agents, [*links[1:], "root"]):
+            call = (await agent.begins(call)).request("@" + callee)
+        await fail_at_root(call)
+        await first.end()
+        for agent, capability in zip(agents, own):
+            job = await agent.begins(call := user.request("@" + capability))
+            await fail_at_root(job.request("@root", detached=True, aside=True))
+            job.tell("fail", text="no")
+            await call.end()
+
+    wanted = dict.fromkeys(links, "root") | dict.fromkeys([*own, "root"], "")
+
+    async def has_verdicts():
+        await call_all()
+        await problems("r")  # This query finds the causes.
+        rows = (await query("r", "service", "list"))["services"]
+        return wanted == {row["name"]: row["affected_by"] for row in rows
+                          if row["name"] in wanted and row["health"] == "failing" and row["recent"]["errors"] >= 10}
+    await soon(scene, "in each way, only the handler that waits for a failing service is affected", has_verdicts)
+
+
 async def main():
     world = World(work)
     world.usual_passes[1] = None
@@ -188,6 +225,7 @@ async def main():
         await scene.eventually("all routers know the members", all_are_known)
         await known_load(scene, members)
         await outages(scene, members)
+        await causes(scene)
     print("end")
 
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Calls by service on three routers. Every way of writing an agent (../contract/ways) makes a known load, which all
-# routers must show alike; a second tenant calls the same name; one of three members fails; all of them are stopped.
-# watching.py has the steps.
+# routers must show alike; a second tenant calls the same name; one of three members fails; all of them are stopped;
+# a failure passes through the handlers of every way. watching.py has the steps.
 here=$(cd "$(dirname "$0")" && pwd)
 # Before the scenario loses its network.
 sdk=$("$here/../../../scripts/npm-modules" --sdk)

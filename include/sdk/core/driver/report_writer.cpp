@@ -55,6 +55,8 @@ class ReportPacker {
       add_fields(ProtobufWriter().bytes(field::kMember, bytes).take());
     }
     add_fields(ProtobufWriter().number(field::kAtOtherMembers, row.calls_at_other_members).take());
+    for (const ParentCalls& parent : row.parents)
+      add_parent(parent);
     end_row();
   }
   std::vector<std::string> take() {
@@ -100,6 +102,17 @@ class ReportPacker {
                    .number(field::kOpen, row.open)
                    .number(field::kOverdue, row.overdue)
                    .take());
+  }
+  void add_parent(const ParentCalls& parent) {
+    const std::string bytes = ProtobufWriter()
+                                  .fixed64(field::kParentAddress, parent.address)
+                                  .number(field::kParentCalls, parent.calls)
+                                  .number(field::kParentFailed, parent.failed)
+                                  .number(field::kParentCallerFaults, parent.caller_faults)
+                                  .number(field::kParentCancelled, parent.cancelled)
+                                  .number(field::kParentOverdue, parent.overdue)
+                                  .take();
+    add_fields(ProtobufWriter().bytes(field::kParent, bytes).take());
   }
   void add_error(const LastError& error) {
     constexpr std::size_t kBesideText = 50;

@@ -257,7 +257,7 @@ class Engine {
   Access access_;
   PeerTransport transport_{inputs_, memory_, tally_};
   CallerSide caller_{inputs_, memory_, tally_, call_counts_, events_, transport_, access_};
-  NestedCalls nested_calls_{caller_.calls()};
+  NestedCalls nested_calls_{caller_.calls(), access_};
   ServerSide server_{inputs_, memory_,    tally_,  call_counts_,
                      events_, transport_, access_, nested_calls_};
   PeerLifecycle lifecycle_{transport_, caller_, server_};

@@ -11,10 +11,16 @@ std::uint64_t NestedCalls::submit(Requests& requests, CallOptions&& options, std
   // A one-way message outlives its parent.
   if ((options.flags & SLUICE_ANSWER_WANTED) == 0) return calls_.submit(std::move(options), now_ns);
   const bool is_awaited = request != nullptr && request->peer != nullptr;
-  const ParentRequest parent{is_awaited, is_awaited ? request->deadline_ns : kNever};
+  const ParentRequest parent = is_awaited ? parent_of(*request) : ParentRequest();
   const std::uint64_t call = calls_.submit(std::move(options), now_ns, &parent);
   if (is_awaited) requests.add_child(*request, call);
   return call;
+}
+
+// Senders choose the other addresses freely, so those share one entry in the statistics.
+ParentRequest NestedCalls::parent_of(const Request& request) const {
+  const std::uint64_t sent_to = access_.is_offered(request.sent_to) ? request.sent_to : 0;
+  return {true, request.deadline_ns, {sent_to >> 8, request.tool_server >> 8}};
 }
 
 bool NestedCalls::is_open(std::uint64_t call) const noexcept {

@@ -16,8 +16,9 @@ test('agent_session', executable('agent_session_test', 'session_changes_test.cpp
   dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120)
 if not get_option('agent-only')
-  test('call_report', executable('call_report_test', 'call_report_test.cpp',
-    dependencies: [agent_dep, report_reader_dep, gtest_dep, gmock_dep]), protocol: 'gtest', suite: 'unit')
+  test('call_report', executable('call_report_test', 'call_parents_test.cpp', 'call_report_test.cpp',
+    dependencies: [agent_dep, report_reader_dep, gtest_dep, gmock_dep], override_options: grouped),
+    protocol: 'gtest', suite: 'unit')
 endif
 # A router without DPDK on 127.0.0.1, also for tests in other languages and by hand.
 toy_router_lib = static_library('toy_router', 'toy_router.cpp', dependencies: agent_dep)

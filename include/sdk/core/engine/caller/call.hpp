@@ -6,6 +6,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <span>
 #include <utility>
 #include <variant>
@@ -86,6 +87,12 @@ struct Attempts {
   bool may_have_run = false;                  // A handler may have started in an earlier attempt.
 };
 
+// The services for which a nested call is made, each as a ParentCalls::address.
+struct ParentAddresses {
+  std::uint64_t address = 0;
+  std::uint64_t tool_server = 0;  // It is 0 unless the parent is a routed tool call.
+};
+
 struct Call final : MessageSource, Timed, InBlock {
   explicit Call(CallOptions&& given) : options(std::move(given)) {}
 
@@ -100,6 +107,8 @@ struct Call final : MessageSource, Timed, InBlock {
   // The deadline before the parent's was applied. For a post to all replicas, it is the deadline of
   // the child calls.
   std::uint64_t own_deadline_ns = kNever;
+  // A handler waits for this request, or has waited until its own caller gave up.
+  std::optional<ParentAddresses> awaited_by;
   std::uint64_t collector = 0;     // the call to all replicas that gets the events, or 0
   std::uint32_t unread_parts = 0;  // the reply's chunks that the program has not fetched
   bool has_parts = false;          // Chunks of the reply have gone to the program.

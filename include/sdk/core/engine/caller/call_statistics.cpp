@@ -80,6 +80,21 @@ void count_time_at_member(const Call& call, sluice_reason reason, std::uint64_t 
   member.bucket_sum += time_bucket(microseconds_between(call.attempts.started_ns, now_ns));
 }
 
+void count_for_parent(const ParentAddresses& parent, const ParentCalls& outcome, CallRow& row) {
+  const auto add = [&](std::uint64_t address) {
+    if (ParentCalls* entry = row.parent(address, outcome.has_lost_calls())) entry->add(outcome);
+  };
+  if (parent.tool_server != 0) add(parent.tool_server);
+  add(parent.address);
+}
+
+ParentCalls outcome_of(sluice_reason reason, const Failure* failure) noexcept {
+  if (failure == nullptr) return {{.calls = 1}};
+  if (reason == SLUICE_CANCELLED) return {{.calls = 1, .cancelled = 1}};
+  const bool blames_caller = is_caller_fault(counted_as(reason, false), failure->code);
+  return {{.calls = 1, .failed = 1, .caller_faults = blames_caller ? 1U : 0U}};
+}
+
 }  // namespace
 
 void CallStatistics::count(const Call& call, const Failure* failure, std::uint64_t now_ns) {
@@ -116,8 +131,9 @@ void CallStatistics::count_in_row(const Call& call, const CallKey& key, const Fa
     row.taken.add(taken_us);
   }
   // A reader that leaves a stream has had its answer.
-  if (failure == nullptr || (reason == SLUICE_CANCELLED && call.has_parts))
-    return call_counts_.note_success(given.to.id, begin_ns, now_ns);
+  if (reason == SLUICE_CANCELLED && call.has_parts) failure = nullptr;
+  if (call.awaited_by) count_for_parent(*call.awaited_by, outcome_of(reason, failure), row);
+  if (failure == nullptr) return call_counts_.note_success(given.to.id, begin_ns, now_ns);
   if (reason == SLUICE_CANCELLED && !given.to.all &&
       call_counts_.is_abandoned(given.to.id, begin_ns, now_ns)) {
     ++row.abandoned;
@@ -145,6 +161,7 @@ void CallStatistics::count_open(const Call& call, std::uint64_t now_ns) {
     if (age_us < kOverdueAfterUs || call.has_parts || call.upload) return;
     ++row.overdue;
     if (MemberCalls* one = row.member(*member_of(call))) ++one->overdue;
+    if (call.awaited_by) count_for_parent(*call.awaited_by, {{.overdue = 1}}, row);
   });
 }
 

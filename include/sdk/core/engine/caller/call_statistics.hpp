@@ -38,9 +38,10 @@ class CallStatistics {
                      std::string_view why, std::uint64_t now_ns, std::uint16_t code);
 
  private:
-  // Adds one ended call to the key's row and to its replica, with its waiting time, duration and
-  // outcome. A stream that its reader has cancelled is a success. The error text of an encrypted
-  // call is hidden by default, and a bridge's greeting counts only if it finds no replica.
+  // Adds one ended call to the key's row, to its replica and to a parent that waits for it, with
+  // its waiting time, duration and outcome. A stream that its reader has cancelled is a success.
+  // The error text of an encrypted call is hidden by default, and a bridge's greeting counts only
+  // if it finds no replica.
   void count_in_row(const Call& call, const CallKey& key, const Failure* failure,
                     std::uint64_t now_ns);
 

@@ -44,6 +44,7 @@ std::uint64_t Calls::submit(CallOptions&& options, std::uint64_t now_ns,
     return id;
   }
   if (parent != nullptr) {
+    added.awaited_by = parent->addresses;
     added.own_deadline_ns = deadline_ns;
     deadline_ns = std::min(deadline_ns, parent->deadline_ns);
   }
@@ -76,6 +77,7 @@ void Calls::release_child(std::uint64_t child, bool cancels) {
   Call* call = calls_.find(child);
   if (call == nullptr) return;
   call->is_orphan = cancels;
+  if (!cancels) call->awaited_by.reset();
   call->options.deadline_ns = cancels ? inputs_.now_ns : call->own_deadline_ns;
   update(*call, inputs_.now_ns);
 }

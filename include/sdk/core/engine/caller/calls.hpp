@@ -21,6 +21,7 @@ namespace sluice::agentlib {
 struct ParentRequest {
   bool is_awaited = false;             // If false, the call is cancelled at once.
   std::uint64_t deadline_ns = kNever;  // The call's own deadline is cut to this one.
+  ParentAddresses addresses = {};      // The statistics attribute the call to these.
 };
 
 class Calls {

@@ -68,6 +68,10 @@ class Access final : public ReplicaAuthorizer {
     const bool is_free = lists_.empty() && (caller == nullptr || !caller->limits_calls());
     return is_free ? 0 : judge(caller, sent_to);
   }
+  // Returns whether the address is that of one of the agent's capabilities.
+  bool is_offered(std::uint64_t sent_to) const {
+    return registry_ != nullptr && registry_->capability_of(sent_to) != nullptr;
+  }
   // Returns the address of the MCP server that gets routed tool calls to this capability, or 0 if
   // the agent does not offer both.
   std::uint64_t tool_server_of(std::uint64_t function) const;

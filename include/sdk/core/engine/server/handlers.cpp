@@ -21,6 +21,7 @@ bool Handlers::mark_fetched(Message& message) {
   request.place = std::exchange(message.place, 0);
   request.handled_bytes = message.size;
   request.sent_to = message.slot_address();
+  if (message.function != 0) request.tool_server = message.sent_to;
   call_counts_.note_open(inputs_.now_ns);
   if (request.peer != nullptr) return true;
   tally_.count(Counter::kDroppedCancelled);  // nobody waits for the answer any more

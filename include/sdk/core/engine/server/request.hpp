@@ -46,6 +46,7 @@ struct Request : InBlock {
   std::uint64_t handled_bytes = 0;
   std::uint64_t sent_to = 0;
   std::uint32_t place = 0;
+  std::uint64_t tool_server = 0;  // the address of a routed tool call's MCP server, or 0
   // It may be returned unstarted, because its sender can try again elsewhere.
   bool is_movable = false;
   bool is_fetched = false;       // The program has received it.

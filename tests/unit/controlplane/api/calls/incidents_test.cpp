@@ -70,6 +70,9 @@ class Incidents : public testing::TestWithParam<unsigned> {
       row.name = kChain[level];
       for (std::size_t i = 0; i < 2; ++i)
         row.members[i].id = id_of_name(replica(level, is_middle_even_ && level == 1 ? 0 : i));
+      row.parents.assign(level < 2 ? 1 : 0, {{}, parent_address(kChain[level + 1])});
+      for (ParentCalls& parent : row.parents)
+        parent.add(outcomes_of(row));
       router.call_stats.table().calls_reported({{}, 1, program(level + 1)}, {&row, 1},
                                                {router.now_ns, router.now_ns});
     }
@@ -211,25 +214,6 @@ TEST_P(Incidents, AThresholdAtOneRouterAppliesToItsCapabilityAtAll) {
   entry.error_percent = 0;
   run(70);
   EXPECT_EQ(run(30), Seen{"middle service_impaired"}) << "a former cause must not hide it";
-}
-
-TEST(Causes, AServiceOfTheSameProgramIsNone) {
-  const auto cause_if_stock_is_served_by = [](const std::string& program) {
-    std::vector<JudgedService> services;
-    for (const char* name : {"price", "stock"}) {
-      JudgedService& service =
-          services.emplace_back(ServiceSums({1, ServiceKind::kCapability, name}), Verdict());
-      service.verdict.incident.health = Health::kDegraded;
-      service.sums.never_served = false;
-    }
-    services[0].sums.served_by.insert("a/b/shop");
-    services[1].sums.served_by.insert(program);
-    services[1].sums.callers["a/b/shop"].streak = 100;
-    find_causes(services);
-    return services[0].verdict.incident.cause;
-  };
-  EXPECT_EQ(cause_if_stock_is_served_by("a/b/stock"), "stock");
-  EXPECT_EQ(cause_if_stock_is_served_by("a/b/shop"), "");
 }
 
 TEST(Recurrence, OnlyTheSameProblemIsHeld) {

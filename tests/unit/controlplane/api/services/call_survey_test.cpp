@@ -409,9 +409,9 @@ TEST_F(CallSurvey, ASmallerFaultOfADependencyDoesNotHideAnOutage) {
   a_.offer("a/b/front/1", "front");
   a_.offer("a/b/extras/1", "extras");
   a_.report({.to = "front", .calls = 120, .failed = 120});
-  a_.report({.to = "extras", .calls = 120, .failed = 40, .caller = "a/b/front"});
+  a_.report({.to = "extras", .calls = 120, .failed = 40, .caller = "a/b/front", .parent = "front"});
   EXPECT_FALSE(problems().contains("affected"));
-  a_.report({.to = "extras", .calls = 80, .failed = 80, .caller = "a/b/front"});
+  a_.report({.to = "extras", .calls = 80, .failed = 80, .caller = "a/b/front", .parent = "front"});
   EXPECT_TRUE(problems().contains("front: is affected by extras"));
 }
 

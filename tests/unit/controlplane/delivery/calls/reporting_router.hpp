@@ -5,12 +5,14 @@
 #include <gtest/gtest.h>
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "config/config.hpp"
 #include "controlplane/delivery/calls/call_stats.hpp"
+#include "sluice/base/bytes.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::calls {
@@ -29,7 +31,13 @@ struct Made {
   CallKind kind = CallKind::kRequest;
   CallTarget target = CallTarget::kCapability;
   std::uint16_t code = 500;
+  // The handlers of this capability have waited for the calls. It is empty for requests by name.
+  std::optional<std::string> parent = std::nullopt;
 };
+
+inline std::uint64_t parent_address(const std::string& capability) {
+  return capability.empty() ? 0 : load<Big64>(id_of_name(capability).bytes.data()).get() >> 8;
+}
 
 inline Made to_nobody(std::string to, std::uint32_t calls) {
   return {.to = std::move(to), .calls = calls, .failed = calls, .reason = CallFailure::kNoMember};
@@ -48,6 +56,7 @@ struct ReportingRouter {
     row.failed[static_cast<std::size_t>(made.reason)] = made.failed;
     row.waited = row.taken = {{made.calls}, time_bucket(made.took_us), made.took_us * made.calls};
     if (!made.member.empty()) row.members = {member};
+    if (made.parent) row.parents = {{member, parent_address(*made.parent)}};
     if (made.failed != 0)
       row.last_error = {made.reason, made.code, made.member.empty() ? Id() : member.id,
                         "<b>no</b>"};
