@@ -80,7 +80,7 @@ struct ControlPlane::Impl final : public Runtime {
   SipKey sip_key = SipKey::of(random_bytes<16>());
   Programmer programmer;
   Tenants tenants;
-  Registry registry{sip_key};
+  Registry registry{sip_key, registry_parts()};
   std::unique_ptr<RevokedLeases> revoked;
   std::unique_ptr<PassHistoryFile> pass_history;
   std::unique_ptr<Netlink> netlink;  // one of these two, by router.kernel
@@ -141,6 +141,8 @@ struct ControlPlane::Impl final : public Runtime {
 
   static Time now() { return {monotonic_ns(), realtime_ns()}; }
 
+  RegistryParts registry_parts();
+  void when_revocations_apply(const Revocations::Done& done);
   Status wire();
   Result<Kernel*> make_kernel();
   void listen_to_kernel();

@@ -6,6 +6,29 @@
 
 namespace sluice::controlplane {
 
+// The registry exists before the parts that these functions use, but gets no agent before they
+// exist.
+RegistryParts ControlPlane::Impl::registry_parts() {
+  return {
+      .admission = {
+          .address = [this](const IpAddress& address) { return next_hops->check_address(address); },
+          .storage = [this] { return persistence->journal().ready(); },
+          .has_host =
+              [this](const IpAddress& address) { return next_hops->find(address) != nullptr; }},
+      .wake_sweep = [this] { sweep_soon(); },
+      .revocation_effect = std::bind_front(&Impl::when_revocations_apply, this)};
+}
+
+void ControlPlane::Impl::when_revocations_apply(const Revocations::Done& done) {
+  revoked->when_done([this, done] {
+    persistence->journal().when_durable([this, done](const Status& durable) {
+      if (durable) return link->when_applied(done);
+      done(fail(durable.error(),
+                "the revocation could not be saved, so it is in force only until a restart"));
+    });
+  });
+}
+
 Status ControlPlane::Impl::wire() {
   auto state = LockFile::take(config_now.router.state_dir, "controlplane.lock");
   if (!state) return std::unexpected(state.error());
@@ -146,6 +169,8 @@ void ControlPlane::Impl::make_groups() {
   };
   groups = std::make_unique<CapabilityGroups>(
       registry.directory, *forwarding, *peers, programmer, tenants,
+      CapabilityGroups::Router{config::router_id(config_now),
+                               capability_secrets(persistence->hash_key())},
       CapabilityGroups::Callbacks{
           .request_flush = [this] { asio::post(io, [this] { groups->flush(); }); },
           .renewals = {.renewed_ns = renewed_ns, .is_overdue = is_overdue},
@@ -236,21 +261,15 @@ void ControlPlane::Impl::connect_parts() {
   registry.directory.observe(*forwarding);
   registry.directory.observe(*groups);
   persistence->attach(registry, *peers, tenants, io);
-  registry.directory.admission().set_checks(
-      {.address = [this](const auto& address) { return next_hops->check_address(address); },
-       .storage = [this] { return persistence->journal().ready(); },
-       .has_host = [this](const auto& address) { return next_hops->find(address) != nullptr; }});
   persistence->tenants().on_left([this] { images->manager().want_build(); });
   host->set_listener(*next_hops);
   host->on_log([](const std::string& line, bool warn) {
     spdlog::log(warn ? spdlog::level::warn : spdlog::level::info, "{}", harmless(line));
   });
   programmer.on_problem(std::bind_front(&Impl::tell_problem, this));
-  registry.sweep.on_start([this] { sweep_soon(); });
   programmer.adjacencies().set_dead_after(config_now.cluster.dead_after_ms);
   programmer.router().set_hash_key(persistence->hash_key().bytes);
   programmer.router().set_id(config::router_id(config_now));
-  groups->set_router(config::router_id(config_now), capability_secrets(persistence->hash_key()));
   registry.directory.admission().reserve(config::router_id(config_now));
   [[maybe_unused]] const auto ok =
       programmer.routes().set(config::router_id(config_now), {ActionKind::kLocal, kNoIndex, 0, 0});
@@ -261,17 +280,6 @@ void ControlPlane::Impl::enforce_revocations() {
   revoked = std::make_unique<RevokedLeases>(
       registry, [this] { asio::post(io, [this] { revoked->work(now()); }); });
   revoked->review();
-  registry.revocations.set_effect([this](const Revocations::Done& done) {
-    revoked->when_done([this, done] {
-      persistence->journal().when_durable([this, done](const Status& durable) {
-        if (!durable)
-          return done(
-              fail(durable.error(),
-                   "the revocation could not be saved, so it is in force only until a restart"));
-        link->when_applied(done);
-      });
-    });
-  });
 }
 
 Result<std::unique_ptr<membership::Membership>> ControlPlane::Impl::make_member(

@@ -103,10 +103,8 @@ Status Admission::check_limits(const AgentSpec& spec, const AgentTable& agents,
   const bool is_member = held != nullptr && held->capabilities != Capabilities::kNoSet;
   if (!is_member && !spec.capabilities.empty() && !shares_.members.may_take(spec.tenant))
     return kept_for_others("dataplane.members");
-  if (!shares_.hosts.may_take(spec.tenant) && checks_.has_host &&
-      !checks_.has_host(spec.endpoint.address)) {
+  if (!shares_.hosts.may_take(spec.tenant) && !checks_.has_host(spec.endpoint.address))
     return kept_for_others("dataplane.adjacencies");
-  }
   return {};
 }
 

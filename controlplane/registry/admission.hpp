@@ -20,19 +20,21 @@
 
 namespace sluice::controlplane {
 
+// The checks of other subsystems. The defaults accept every agent.
+struct AdmissionChecks {
+  // Fails if no agent can be reached at this address.
+  std::function<Status(const IpAddress&)> address = [](const IpAddress&) { return Status(); };
+  // Fails while new agents cannot be stored durably (disk full, read-only); known agents continue
+  // in memory. If not set, agents do not survive a restart.
+  std::function<Status()> storage = nullptr;
+  // Whether some agent is at this address, so that another one needs no adjacency.
+  std::function<bool(const IpAddress&)> has_host = [](const IpAddress&) { return true; };
+};
+
 class Admission {
  public:
-  // Each returns the reason for a refusal.
-  struct Checks {
-    // Fails if no agent can be reached at this address.
-    std::function<Status(const IpAddress&)> address;
-    // Fails while new agents cannot be stored durably (disk full, read-only); known agents continue
-    // in memory. If not set, agents do not survive a restart.
-    std::function<Status()> storage;
-    // Whether some agent is at this address, so that another one needs no adjacency.
-    std::function<bool(const IpAddress&)> has_host = nullptr;
-  };
-  void set_checks(Checks checks) { checks_ = std::move(checks); }
+  explicit Admission(AdmissionChecks checks) : checks_(std::move(checks)) {}
+
   bool survives_restart() const { return checks_.storage != nullptr; }
   void set_limit(std::size_t agents) { limit_ = agents; }
   std::size_t limit() const { return limit_; }
@@ -55,14 +57,12 @@ class Admission {
                      std::uint32_t slot) const;
   // Checks an agent that is new. `agents`: the number of agents that the directory has.
   Status check_new(const AgentSpec& spec, ClaimSource source, std::size_t agents) const;
-  Status check_address(const IpAddress& address) const {
-    return checks_.address ? checks_.address(address) : Status();
-  }
+  Status check_address(const IpAddress& address) const { return checks_.address(address); }
 
  private:
   Status check_limits(const AgentSpec& spec, const AgentTable& agents, const Agent* held) const;
 
-  Checks checks_;
+  AdmissionChecks checks_;
   Shares shares_;
   std::map<std::uint16_t, std::uint32_t> limits_;            // of the tenants that have one
   std::map<std::uint16_t, std::vector<std::string>> names_;  // of the tenants that have some

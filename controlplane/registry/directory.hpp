@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <utility>
 #include <vector>
 
 #include "controlplane/registry/admission.hpp"
@@ -16,7 +17,8 @@ namespace sluice::controlplane {
 
 class Directory {
  public:
-  explicit Directory(const SipKey& key) : table_(key) {}
+  Directory(const SipKey& key, AdmissionChecks checks)
+      : table_(key), admission_(std::move(checks)) {}
 
   const AgentTable& agents() const { return table_; }
   // Observers are notified in the order in which they were added.

@@ -2,6 +2,9 @@
 // and the agents that have just left. Control thread only.
 #pragma once
 
+#include <functional>
+#include <utility>
+
 #include "controlplane/registry/agent_finder.hpp"
 #include "controlplane/registry/contacts.hpp"
 #include "controlplane/registry/credentials/lease_sweep.hpp"
@@ -17,8 +20,19 @@
 
 namespace sluice::controlplane {
 
+// A router sets all of these. The defaults describe a registry without a network or a store.
+struct RegistryParts {
+  AdmissionChecks admission = {};
+  std::function<void()> wake_sweep = [] {};
+  Revocations::Effect revocation_effect = Revocations::immediate_effect;
+};
+
 struct Registry {
-  explicit Registry(const SipKey& key) : directory(key), leases(directory, departures, key) {
+  explicit Registry(const SipKey& key, RegistryParts parts = {})
+      : directory(key, std::move(parts.admission)),
+        leases(directory, departures, key),
+        sweep(*this, std::move(parts.wake_sweep)),
+        revocations(std::move(parts.revocation_effect)) {
     directory.observe(unusable);
     directory.observe(inherited_drains);
   }
@@ -54,7 +68,7 @@ struct Registry {
   InheritedDrains inherited_drains{directory.agents()};
   Departures departures{directory};
   Leases leases;
-  LeaseSweep sweep{*this};
+  LeaseSweep sweep;
   Revocations revocations;
 };
 

@@ -92,7 +92,10 @@ class Revocations {
   using Record = Records::value_type;
   using Done = std::function<void(Status)>;
 
-  Revocations() = default;
+  // `effect` implements when_in_effect().
+  using Effect = std::function<void(Done)>;
+  static void immediate_effect(const Done& done) { done({}); }
+  explicit Revocations(Effect effect = immediate_effect) : effect_(std::move(effect)) {}
   Revocations(const Revocations&) = delete;
   Revocations& operator=(const Revocations&) = delete;
 
@@ -133,8 +136,7 @@ class Revocations {
   void observe(Observer changed) { observers_.push_back(std::move(changed)); }
   // Calls back, possibly at once, when all records so far are on the disk and the dataplane has no
   // route to an agent that they void; or with the reason why that is not so.
-  void when_in_effect(Done done) const { effect_ ? effect_(std::move(done)) : done({}); }
-  void set_effect(std::function<void(Done)> effect) { effect_ = std::move(effect); }
+  void when_in_effect(Done done) const { effect_(std::move(done)); }
 
   const Records& records() const { return records_; }
   std::size_t in_force() const { return in_force_; }
@@ -177,7 +179,7 @@ class Revocations {
   std::size_t in_force_ = 0;
   std::uint64_t version_ = 1;
   std::vector<Observer> observers_;
-  std::function<void(Done)> effect_;
+  Effect effect_;
   std::uint64_t over_limit_ = 0;
   std::uint64_t next_look_ns_ = 0;  // at the clock, by expire()
   std::uint64_t seen_s_ = 0;        // at the last look

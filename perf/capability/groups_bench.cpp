@@ -51,7 +51,6 @@ class World {
   World() {
     registry_.directory.observe(forwarding_);
     registry_.directory.observe(capabilities_);
-    capabilities_.set_router(id_of_name("router/bench"), {Id{{1}}, Id{{2}}});
     programmer_.feed().start_replay(1, link::kMemberGroups);
     capabilities_.use(link::kMemberGroups);
     join("bench/a/b/host", {});
@@ -111,6 +110,7 @@ class World {
       peers_,
       programmer_,
       tenants_,
+      {id_of_name("router/bench"), {Id{{1}}, Id{{2}}}},
       {.request_flush = [] {},
        .renewals = {.renewed_ns = [](std::uint32_t) { return std::uint64_t{0}; },
                     .is_overdue = [](std::uint32_t, std::uint64_t) { return false; }},

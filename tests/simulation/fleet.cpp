@@ -177,7 +177,7 @@ std::int64_t Fleet::run_until_level(std::uint64_t within_ns) {
 void Fleet::start(std::uint32_t router, const std::vector<controlplane::Agent>& agents) {
   Node& node = *nodes_[router];
   const SipKey key{router + 1, config_.seed};
-  node.directory = std::make_unique<Directory>(key);
+  node.directory = std::make_unique<Directory>(key, controlplane::AdmissionChecks{});
   for (const auto& agent : agents)
     claim(*node.directory, agent.id, agent.added_s, agent.standby);
   node.replica.reset();  // before what it refers to

@@ -29,7 +29,9 @@ constexpr std::uint64_t kStartS = 1'700'000'000;
 class RevocationFleet : public testing::Test {
  protected:
   struct Node {
-    Revocations records;
+    Revocations records{[this](const Revocations::Done& done) {
+      done(is_disk_full ? fail(ErrorCode::kExhausted, "disk full") : Status());
+    }};
     std::unique_ptr<RevocationExchange> exchange;
     bool is_woken = false;
     bool is_disk_full = false;
@@ -46,9 +48,6 @@ class RevocationFleet : public testing::Test {
     Node& node = *(nodes_[router] = std::make_unique<Node>());
     for (const auto& [key, record] : stored)
       EXPECT_TRUE(node.records.merge(key, record, 0));
-    node.records.set_effect([&node](const Revocations::Done& done) {
-      done(node.is_disk_full ? fail(ErrorCode::kExhausted, "disk full") : Status());
-    });
     node.exchange = std::make_unique<RevocationExchange>(
         RevocationExchange::Parts{node.records,
                                   [this, router](std::uint32_t to, const Frame& frame) {

@@ -6,7 +6,8 @@ namespace sluice::controlplane {
 
 CapabilityGroups::CapabilityGroups(Directory& directory, const Forwarding& forwarding,
                                    const Peers& peers, Programmer& programmer,
-                                   const Tenants& tenants, Callbacks callbacks)
+                                   const Tenants& tenants, const Router& router,
+                                   Callbacks callbacks)
     : agents_(directory.agents()),
       programmer_(programmer),
       shares_(directory.admission().shares()),
@@ -17,6 +18,7 @@ CapabilityGroups::CapabilityGroups(Directory& directory, const Forwarding& forwa
       shared_(book_, any_size_, shares_.time),
       active_(&any_size_) {
   small_.stop();
+  any_size_.set_router(router.id, router.secrets);
   any_size_.start();
   book_.set_limit([&tenants](std::uint16_t tenant) {
     const auto known = tenants.find(tenant);

@@ -30,15 +30,16 @@ class CapabilityGroups final : public RegistryObserver, public AddressLeases {
     FailedMembers::Renewals renewals;
     CircuitBreaker::ProgramOf program_of;
   };
+  struct Router {
+    Id id;
+    CapabilitySecrets secrets;
+  };
   CapabilityGroups(Directory& directory, const Forwarding& forwarding, const Peers& peers,
-                   Programmer& programmer, const Tenants& tenants, Callbacks callbacks);
+                   Programmer& programmer, const Tenants& tenants, const Router& router,
+                   Callbacks callbacks);
   CapabilityGroups(const CapabilityGroups&) = delete;
   CapabilityGroups& operator=(const CapabilityGroups&) = delete;
 
-  // Call this before the first flush().
-  void set_router(const Id& router, const CapabilitySecrets& secrets) {
-    any_size_.set_router(router, secrets);
-  }
   bool flush();
   // Calls back when the programmer's tables have the changes that this tenant's agents have caused
   // so far, or all changes so far if no tenant is given. The callback must not change any group.

@@ -18,7 +18,7 @@ void LeaseSweep::start(Denial reason, Search search) {
   round.last_position = round.position + end;
   if (search.done) round.waiting.emplace_back(round.last_position, std::move(search.done));
   round.search = std::move(search);
-  if (wake_) wake_();
+  wake_();
 }
 
 // False only if it is certain and quick to tell that the agents need not be looked at.

@@ -30,15 +30,15 @@ class LeaseSweep {
     std::function<void()> done = nullptr;
   };
 
-  explicit LeaseSweep(Registry& registry) : registry_(registry) {}
+  // `wake` is called whenever a search starts. It must arrange for run() to be called soon.
+  LeaseSweep(Registry& registry, std::function<void()> wake)
+      : registry_(registry), wake_(std::move(wake)) {}
   LeaseSweep(const LeaseSweep&) = delete;
   LeaseSweep& operator=(const LeaseSweep&) = delete;
 
   // Starts a search. It takes the place of a running one with the same reason, so it must cover
   // all that that one covers; the earlier `done` is still called in its time.
   void start(Denial reason, Search search);
-  // Calls `wake` whenever a search starts; it must arrange for run() to be called soon.
-  void on_start(std::function<void()> wake) { wake_ = std::move(wake); }
   // Does one slice of one search. Returns whether there is more to do.
   bool run(Time now);
   // Ends the lease of one agent, which needs no search.

@@ -36,7 +36,6 @@ struct ChurnRouter {
     EXPECT_TRUE(persistence->load_tenants());
     persistence->tenants().change({}, tenants);
     registry.directory.admission().shares().groups.configure(config.dataplane.groups, 0, {});
-    groups.set_router(id_of_name("router/test"), {Id{{1, 2, 3}}, Id{{4, 5, 6}}});
     groups.configure({});
     EXPECT_TRUE(persistence->restore(registry, peers, tenants, now));
     EXPECT_TRUE(persistence->restore_addresses(groups.book(), now));
@@ -131,6 +130,7 @@ struct ChurnRouter {
       peers,
       programmer,
       tenants,
+      {id_of_name("router/test"), {Id{{1, 2, 3}}, Id{{4, 5, 6}}}},
       {.request_flush = [] {},
        .renewals = {.renewed_ns = [](std::uint32_t) { return std::uint64_t{0}; },
                     .is_overdue = [](std::uint32_t, std::uint64_t) { return false; }},

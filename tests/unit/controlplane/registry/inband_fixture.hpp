@@ -18,7 +18,8 @@ inline constexpr std::uint64_t kRealtime = 1'700'000'000 * kNsPerSecond;
 
 class InBandTest : public ::testing::Test {
  protected:
-  InBandTest() {
+  explicit InBandTest(AdmissionChecks checks = {})
+      : registry_(SipKey{3, 4}, {.admission = std::move(checks)}) {
     tenants_[1] = {.name = "one", .token_key = std::string(kKey), .allow = {2}};
     tenants_[2] = {.name = "two", .token_key = std::string(kKey), .allow = {}};
     tenants_[3] = {.name = "keyless"};
@@ -97,7 +98,7 @@ class InBandTest : public ::testing::Test {
   Id router_ = id_of_name("router/test");
   std::uint64_t now_ns_ = 5'000 * kNsPerSecond;
   Tenants tenants_;
-  Registry registry_{SipKey{3, 4}};
+  Registry registry_;
   WiredInBand wired_{registry_, tenants_, {.router_id = router_, .router_name = "test"}};
   InBand& inband_ = wired_.inband;
 };

@@ -284,19 +284,19 @@ TEST_F(InBandTest, TheLimitOfASenderCanChange) {
   EXPECT_EQ(answered(10), 5);
 }
 
-struct Disk {
-  Admission::Checks checks() const {
-    return {.address = nullptr, .storage = [this]() -> Status {
-              if (!full) return {};
-              return fail(ErrorCode::kUnavailable, "no room", ErrorSource::kStore);
-            }};
+class InBandWithDiskTest : public InBandTest {
+ protected:
+  InBandWithDiskTest() : InBandTest({.storage = [this] { return disk_status(); }}) {}
+
+  Status disk_status() const {
+    if (!is_disk_full_) return {};
+    return fail(ErrorCode::kUnavailable, "no room", ErrorSource::kStore);
   }
-  bool full = false;
+
+  bool is_disk_full_ = false;
 };
 
-TEST_F(InBandTest, RepliesThatPromiseSomethingWaitForTheDisk) {
-  Disk disk;
-  registry_.directory.admission().set_checks(disk.checks());
+TEST_F(InBandWithDiskTest, RepliesThatPromiseSomethingWaitForTheDisk) {
   agent::Register body;
   body.set_name("a/b/c/1");
   const auto ask = [&](MessageType type) {
@@ -319,13 +319,9 @@ TEST_F(InBandTest, RepliesThatPromiseSomethingWaitForTheDisk) {
   ASSERT_TRUE(changed.pending);
   EXPECT_FALSE(changed.pending->fresh);
   EXPECT_TRUE(ask(MessageType::kUnregister).pending);
-  registry_.directory.admission().set_checks({});
-  EXPECT_FALSE(ask(MessageType::kRegister).pending);
 }
 
-TEST_F(InBandTest, WhatTheDiskDidNotTakeIsTakenBack) {
-  Disk disk;
-  registry_.directory.admission().set_checks(disk.checks());
+TEST_F(InBandWithDiskTest, WhatTheDiskDidNotTakeIsTakenBack) {
   agent::Register body;
   body.set_name("a/b/c/1");
   now_ns_ += kNsPerMs;
@@ -342,13 +338,11 @@ TEST_F(InBandTest, WhatTheDiskDidNotTakeIsTakenBack) {
   EXPECT_EQ(registry_.agents().size(), 0u);
   EXPECT_EQ(inband_.counters().accepted, 0u);
   EXPECT_EQ(inband_.counters().refused, 1u);
-  disk.full = true;
+  is_disk_full_ = true;
   EXPECT_EQ(enroll("a/b/c/1", {}).status(), agent::UNAVAILABLE);
 }
 
-TEST_F(InBandTest, ARepeatedRegistrationIsRefusedWithTheFirst) {
-  Disk disk;
-  registry_.directory.admission().set_checks(disk.checks());
+TEST_F(InBandWithDiskTest, ARepeatedRegistrationIsRefusedWithTheFirst) {
   agent::Register body;
   body.set_name("a/b/c/1");
   const auto ask = [&] {
@@ -366,9 +360,7 @@ TEST_F(InBandTest, ARepeatedRegistrationIsRefusedWithTheFirst) {
   EXPECT_EQ(registry_.agents().size(), 0u);
 }
 
-TEST_F(InBandTest, ARequestIsAcceptedWhenItsReplyIsDecided) {
-  Disk disk;
-  registry_.directory.admission().set_checks(disk.checks());
+TEST_F(InBandWithDiskTest, ARequestIsAcceptedWhenItsReplyIsDecided) {
   agent::Register body;
   body.set_name("a/b/c/1");
   const auto ask = [&] {

@@ -63,12 +63,7 @@ class Recorder final : public RegistryObserver {
 
 class RegistryTest : public ::testing::Test {
  protected:
-  RegistryTest() {
-    registry_.directory.observe(recorder_);
-    registry_.directory.admission().set_checks(
-        {.address = [this](const IpAddress& address) { return recorder_.check_address(address); },
-         .storage = nullptr});
-  }
+  RegistryTest() { registry_.directory.observe(recorder_); }
 
   Result<Leases::Granted> enroll(std::string_view name, std::uint64_t second,
                                  const char* where = "10.0.0.2:7601",
@@ -103,7 +98,9 @@ class RegistryTest : public ::testing::Test {
     return names;
   }
 
-  Registry registry_{SipKey{1, 2}};
+  Registry registry_{SipKey{1, 2}, {.admission = {.address = [this](const IpAddress& address) {
+                                      return recorder_.check_address(address);
+                                    }}}};
   Recorder recorder_{registry_};
 };
 

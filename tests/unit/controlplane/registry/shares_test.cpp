@@ -146,6 +146,11 @@ TEST(AllowedTenants, ServeTheAddressesWhoseNamesAreAllListed) {
 
 class TenantLimitsTest : public InBandTest {
  protected:
+  TenantLimitsTest()
+      : InBandTest({.has_host = [](const IpAddress& address) {
+          return address == *parse_ip("10.0.0.2");
+        }}) {}
+
   Admission& admission() { return registry_.directory.admission(); }
   agent::ReplyStatus status_in(std::uint16_t tenant, const std::string& name,
                                const std::vector<std::string>& capabilities = {}) {
@@ -180,8 +185,6 @@ TEST_F(TenantLimitsTest, ATenantHasOnlySoManyAgents) {
 }
 
 TEST_F(TenantLimitsTest, ATenantWithALimitLeavesMembersAndHostsToTheOthers) {
-  admission().set_checks(
-      {.has_host = [](const IpAddress& address) { return address == *parse_ip("10.0.0.2"); }});
   Shares& shares = admission().shares();
   for (Reserves* table : {&shares.members, &shares.hosts}) {
     table->configure(120, 25, kThreeTenants);

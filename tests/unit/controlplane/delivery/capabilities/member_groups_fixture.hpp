@@ -18,7 +18,6 @@ class MemberGroupsTest : public ForwardingTest {
     groups_.stop();
     registry_.directory.observe(capabilities_);
     on_change_ = [this](std::uint32_t slot) { capabilities_.agent_changed(slot); };
-    capabilities_.set_router(id_of_name("router/test"), kSecrets);
     connect();
   }
 
@@ -84,6 +83,7 @@ class MemberGroupsTest : public ForwardingTest {
       peers_,
       programmer_,
       tenants_,
+      {id_of_name("router/test"), kSecrets},
       {.request_flush = [] {},
        .renewals = {.renewed_ns = [this](std::uint32_t) { return renewed_ns_; },
                     .is_overdue = [this](std::uint32_t slot,

@@ -35,9 +35,6 @@ class ForwardingTest : public ::testing::Test {
   ForwardingTest() {
     registry_.directory.observe(forwarding_);
     registry_.directory.observe(groups_);
-    registry_.directory.admission().set_checks(
-        {.address = [this](const auto& address) { return hops_.check_address(address); },
-         .storage = nullptr});
     programmer_.on_problem([](const std::string& what) { ADD_FAILURE() << what; });
   }
 
@@ -84,7 +81,9 @@ class ForwardingTest : public ::testing::Test {
 
   Programmer programmer_;
   FakeNextHops next_hops_;
-  Registry registry_{SipKey{1, 2}};
+  Registry registry_{SipKey{1, 2}, {.admission = {.address = [this](const IpAddress& address) {
+                                      return hops_.check_address(address);
+                                    }}}};
   NextHopTable hops_{programmer_, next_hops_, registry_.contacts, {0, 7, 0}};
   NextHopListener& kernel_ = hops_;  // for what the kernel says
   Peers peers_{hops_, programmer_.router()};

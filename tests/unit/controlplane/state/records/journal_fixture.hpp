@@ -22,8 +22,6 @@ class JournalTest : public ::testing::Test {
  protected:
   JournalTest() {
     registry_.directory.observe(journal_);
-    registry_.directory.admission().set_checks(
-        {.address = nullptr, .storage = [this] { return journal_.ready(); }});
     peers_.set_journal(&journal_);
     journal_.on_state([this](const Status& status) {
       told_.push_back(status ? "works" : status.error().message());
@@ -82,7 +80,7 @@ class JournalTest : public ::testing::Test {
   }
 
   Time now_{5000 * kNsPerSecond, 1'700'000'000 * kNsPerSecond};
-  Registry registry_{SipKey{1, 2}};
+  Registry registry_{SipKey{1, 2}, {.admission = {.storage = [this] { return journal_.ready(); }}}};
   Programmer programmer_;
   NoHops hops_;
   NextHopTable next_hops_{programmer_, hops_, registry_.contacts, {}};

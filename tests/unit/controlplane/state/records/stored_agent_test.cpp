@@ -55,11 +55,7 @@ class StoredAgentTest : public ::testing::Test {
     after_.leases.set_policy(policy_);
   }
 
-  void keep(Registry& registry) {
-    registry.directory.observe(journal_);
-    registry.directory.admission().set_checks(
-        {.address = nullptr, .storage = [this] { return journal_.ready(); }});
-  }
+  void keep(Registry& registry) { registry.directory.observe(journal_); }
   std::uint64_t park_tenant() {
     std::uint32_t slot = 0;
     return park(
@@ -133,8 +129,8 @@ class StoredAgentTest : public ::testing::Test {
   std::uint64_t restart_grace_s_ = 0;
   std::int64_t monotonic_s_ = 5000;
   FakeJournal journal_;
-  Registry before_{SipKey{1, 2}};
-  Registry after_{SipKey{3, 4}};
+  Registry before_{SipKey{1, 2}, {.admission = {.storage = [this] { return journal_.ready(); }}}};
+  Registry after_{SipKey{3, 4}, {.admission = {.storage = [this] { return journal_.ready(); }}}};
 };
 
 TEST_F(StoredAgentTest, TheAddressThatAnAgentRegisteredAtComesBack) {

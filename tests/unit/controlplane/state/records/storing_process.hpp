@@ -20,8 +20,6 @@ struct StoringProcess {
       : index(the_index), now(the_now), writes_left(writes) {
     registry.directory.observe(forwarding);
     registry.directory.observe(journal);
-    registry.directory.admission().set_checks(
-        {.address = nullptr, .storage = [this] { return journal.ready(); }});
     registry.leases.set_policy({.default_s = 30, .min_s = 5, .max_s = 60, .grace_s = 10});
     EXPECT_TRUE(keeper.load());
     checked = keeper.check(first);
@@ -90,7 +88,7 @@ struct StoringProcess {
   Restored restored;
   unsigned left = 0;
   std::deque<std::function<void()>> posted;
-  Registry registry{SipKey{1, 2}};
+  Registry registry{SipKey{1, 2}, {.admission = {.storage = [this] { return journal.ready(); }}}};
   Programmer programmer;
   NoHops hops;
   NextHopTable next_hops{programmer, hops, registry.contacts, {}};
