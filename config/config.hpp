@@ -323,6 +323,8 @@ struct Registration {
 
 // Data that must survive a restart: registered agents, and what was added with a command.
 struct Store {
+  static constexpr std::uint32_t kMaxPasses = 1'000'000;
+
   std::string directory;  // default: <state-dir>/store
   StoreSync fsync = StoreSync::kEach;
   std::uint32_t fsync_interval_ms = 10;
@@ -331,6 +333,7 @@ struct Store {
   std::uint32_t workers = 1;
   std::uint32_t rate_mb = 64;     // per second; 0: no limit
   std::uint32_t agents = 131071;  // default: dataplane.routes - 1
+  std::uint32_t passes = 10'000;
   bool base = true;
   std::uint32_t base_delta_max = 0;  // default: 100 000, at most half of dataplane.routes
   std::uint32_t base_interval_s = 30;

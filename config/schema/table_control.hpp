@@ -109,6 +109,13 @@ inline constexpr std::tuple kStoreKeys{
          .min = 1,
          .max = 1U << 30,
          .fallback = "dataplane.routes minus 1, because the router itself needs a route"}},
+    Key{"passes",
+        &Store::passes,
+        {.help =
+             "Number of passes per tenant that the router remembers, so that it can warn before "
+             "an idle pass expires. Passes for at most one day have as much room again.",
+         .min = 100,
+         .max = Store::kMaxPasses}},
     Key{"base",
         &Store::base,
         {.help = "Move routes into route images. These are immutable, take 13 bytes per route in "

@@ -164,6 +164,8 @@ struct ControlPlane::Impl final : public Runtime {
   void publish_bindings() { binding_files.publish(config_now, tenants, groups->book()); }
   void make_reload();
   void make_job_link();
+  Subsystems subsystems();
+  Status make_metrics();
   Status start_servers();
   void begin_serving();
   void tick();

@@ -1,7 +1,7 @@
 #include <spdlog/spdlog.h>
 #include <asio/post.hpp>
 
-#include "controlplane/api/services/capacities.hpp"
+#include "controlplane/api/services/health_facts.hpp"
 #include "controlplane/app/impl.hpp"
 
 namespace sluice::controlplane {
@@ -16,7 +16,8 @@ RegistryParts ControlPlane::Impl::registry_parts() {
           .has_host =
               [this](const IpAddress& address) { return next_hops->find(address) != nullptr; }},
       .wake_sweep = [this] { sweep_soon(); },
-      .revocation_effect = std::bind_front(&Impl::when_revocations_apply, this)};
+      .revocation_effect = std::bind_front(&Impl::when_revocations_apply, this),
+      .remembered_passes = config_now.store.passes};
 }
 
 void ControlPlane::Impl::when_revocations_apply(const Revocations::Done& done) {
@@ -433,63 +434,66 @@ void ControlPlane::Impl::make_job_link() {
     spdlog::warn("event=jobs_socket_failed error={}", quoted_value(ok.error().message()));
 }
 
+Subsystems ControlPlane::Impl::subsystems() {
+  return {.runtime = *this,
+          .registry = registry,
+          .next_hops = *next_hops,
+          .peers = *peers,
+          .forwarding = *forwarding,
+          .capabilities = *groups,
+          .programmer = programmer,
+          .link = *link,
+          .host = *host,
+          .inband = *inband,
+          .tenants = tenants,
+          .traces = *traces,
+          .cluster = cluster_parts,
+          .rules = rules->manager(),
+          .index = &persistence->index(),
+          .selectors = &selectors->selectors(),
+          .dead_letters = dead_letters.get(),
+          .committer = committer.get(),
+          .calls = call_stats.get(),
+          .health = health_watch.get(),
+          .jobs = job_link.get()};
+}
+
+Status ControlPlane::Impl::make_metrics() {
+  if (!config_now.metrics.listen) return {};
+  auto exporter = MetricsServer::create(
+      *config_now.metrics.listen,
+      {registry,
+       *forwarding,
+       *next_hops,
+       *inband,
+       *link,
+       programmer,
+       places.names(),
+       [this] { return log->lost(); },
+       [this] { return persistence->info(); },
+       [this] { return images->manager().info(); },
+       cluster_parts,
+       rules->manager(),
+       &selectors->selectors(),
+       &dead_letters->letters,
+       [this] { return pauses.longest_ns(); },
+       [this] { return health_watch->problems(); },
+       call_stats.get(),
+       &job_link->monitor(),
+       [this] { return capacities_of(subsystems()); },
+       &groups->breaker()},
+      [this](const std::function<void()>& work) { ControlThread(io).run(work); });
+  if (!exporter) return fail(std::move(exporter.error()), "metrics");
+  metrics = std::move(*exporter);
+  return {};
+}
+
 // Starts the servers. A server that ends waits for its calls, and these wait for run(), so the
 // servers accept calls only after everything that can fail.
 Status ControlPlane::Impl::start_servers() {
-  auto* const wanted = &selectors->selectors();
-  if (config_now.metrics.listen) {
-    auto exporter = MetricsServer::create(
-        *config_now.metrics.listen,
-        {registry,
-         *forwarding,
-         *next_hops,
-         *inband,
-         *link,
-         programmer,
-         places.names(),
-         [this] { return log->lost(); },
-         [this] { return persistence->info(); },
-         [this] { return images->manager().info(); },
-         cluster_parts,
-         rules->manager(),
-         wanted,
-         &dead_letters->letters,
-         [this] { return pauses.longest_ns(); },
-         [this] { return health_watch->problems(); },
-         call_stats.get(),
-         &job_link->monitor(),
-         [this, wanted] {
-           return measure_capacities({registry, tenants, groups->book(), *wanted});
-         },
-         &groups->breaker()},
-        [this](const std::function<void()>& work) { ControlThread(io).run(work); });
-    if (!exporter) return fail(std::move(exporter.error()), "metrics");
-    metrics = std::move(*exporter);
-  }
-  auto* const index = &persistence->index();
-  Subsystems subsystems{*this,
-                        registry,
-                        *next_hops,
-                        *peers,
-                        *forwarding,
-                        *groups,
-                        programmer,
-                        *link,
-                        *host,
-                        *inband,
-                        tenants,
-                        *traces,
-                        cluster_parts,
-                        rules->manager(),
-                        index,
-                        wanted,
-                        dead_letters.get(),
-                        committer.get(),
-                        call_stats.get()};
-  subsystems.jobs = job_link.get();
-  health_watch = std::make_unique<HealthWatch>(io, subsystems);
-  subsystems.health = health_watch.get();
-  auto server = ApiServer::create({config_now.api.socket, config_now.api.group}, io, subsystems);
+  if (auto ok = make_metrics(); !ok) return ok;
+  health_watch = std::make_unique<HealthWatch>(io, subsystems());
+  auto server = ApiServer::create({config_now.api.socket, config_now.api.group}, io, subsystems());
   if (!server) return fail(std::move(server.error()), "api");
   api = std::move(*server);
   if (metrics) metrics->start();

@@ -31,8 +31,13 @@ std::uint16_t program_of(std::uint64_t incarnation) {
 
 }  // namespace
 
-Leases::Leases(Directory& directory, Departures& departures, const SipKey& key)
-    : directory_(directory), departures_(departures), agents_(directory.agents()), endpoints_(key) {
+Leases::Leases(Directory& directory, Departures& departures, const SipKey& key,
+               std::size_t remembered_passes)
+    : directory_(directory),
+      departures_(departures),
+      agents_(directory.agents()),
+      credentials_(remembered_passes),
+      endpoints_(key) {
   directory.observe(*this);
 }
 

@@ -109,7 +109,8 @@ struct LeaseCounters {
 
 class Leases final : private RegistryObserver {
  public:
-  Leases(Directory& directory, Departures& departures, const SipKey& key);
+  Leases(Directory& directory, Departures& departures, const SipKey& key,
+         std::size_t remembered_passes);
   Leases(const Leases&) = delete;
   Leases& operator=(const Leases&) = delete;
 

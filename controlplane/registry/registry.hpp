@@ -2,6 +2,7 @@
 // and the agents that have just left. Control thread only.
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <utility>
 
@@ -25,12 +26,13 @@ struct RegistryParts {
   AdmissionChecks admission = {};
   std::function<void()> wake_sweep = [] {};
   Revocations::Effect revocation_effect = Revocations::immediate_effect;
+  std::size_t remembered_passes = PassHistory::kCapacity;
 };
 
 struct Registry {
   explicit Registry(const SipKey& key, RegistryParts parts = {})
       : directory(key, std::move(parts.admission)),
-        leases(directory, departures, key),
+        leases(directory, departures, key, parts.remembered_passes),
         sweep(*this, std::move(parts.wake_sweep)),
         revocations(std::move(parts.revocation_effect)) {
     directory.observe(unusable);

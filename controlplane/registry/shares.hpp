@@ -53,7 +53,8 @@ class SharedRoom : public TenantCounts {
   bool anybody_may_take(std::uint64_t count) const { return fits(largest(), count); }
   // Returns how much the tenant can have while the others keep what they have.
   std::uint64_t limit_of(std::uint16_t tenant) const {
-    return std::max(of(tenant), (2 * most_ - (total() - of(tenant))) / 2);
+    const std::uint64_t of_others = std::min(total() - of(tenant), 2 * most_);
+    return std::max(of(tenant), (2 * most_ - of_others) / 2);
   }
 
  private:

@@ -406,7 +406,7 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: '{{ $labels.instance }}, table {{ $labels.table }}: A tenant needs 80 % of a quota, or of its share
+          summary: '{{ $labels.instance }}, table {{ $labels.table }}: A tenant or the router needs 80 % of a quota or
             of a table'
           description: 'Run `sluice status` on the router. Remedy: `sluice status` names the table and the remedy.'
       - alert: SluiceDrainInherited

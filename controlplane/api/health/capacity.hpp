@@ -1,6 +1,6 @@
-// Says how much of a bounded table of the control plane one tenant needs. Abandoned entries do not
-// count, because they give way. api/services/capacities.cpp lists the tables. A plain value; any
-// thread.
+// Says how much of a bounded table of the control plane one tenant, or the whole router, needs.
+// Abandoned entries do not count, because they give way. api/services/capacities.cpp lists the
+// tables. A plain value; any thread.
 #pragma once
 
 #include <cstdint>
@@ -10,9 +10,9 @@
 namespace sluice::health {
 
 struct Capacity {
-  std::string_view table;   // This is a label of metrics, so it never changes.
-  std::string_view remedy;  // It must work when the table is full.
-  std::uint16_t tenant = 0;
+  std::string_view table;    // This is a label of metrics, so it never changes.
+  std::string_view remedy;   // It must work when the table is full.
+  std::uint16_t tenant = 0;  // 0 stands for the whole router.
   std::string tenant_name;
   std::uint64_t used = 0;
   std::uint64_t limit = 0;

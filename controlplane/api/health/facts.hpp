@@ -157,6 +157,22 @@ struct Facts {
   std::vector<Ejection> ejections;
 };
 
+// The problem table_filling begins at this level.
+inline constexpr std::uint64_t kTableFillingPercent = 90;
+
+// The names are the keys of the section `dataplane`.
+inline std::vector<Use> dataplane_tables(const Facts& facts) {
+  const auto& tables = facts.status.dataplane().tables();
+  return {{"routes", tables.routes(), tables.routes_capacity()},
+          {"adjacencies", tables.adjacencies(), tables.adjacencies_capacity()},
+          {"groups", tables.groups(), tables.groups_capacity()},
+          facts.members};
+}
+
+inline std::string remedy_for_table(const Use& table) {
+  return "raise dataplane." + table.name + ", then: systemctl restart sluice-dataplane";
+}
+
 // The key in Facts::recent of a value that a port, member, worker, process or reason has.
 inline std::string key_of(std::string_view value, std::string_view owner) {
   return std::string(value).append("/").append(owner);

@@ -17,6 +17,7 @@ using quantities::counted;
 using quantities::percent_text;
 using quantities::with_commas;
 
+constexpr std::uint64_t kNearAgentLimitPercent = 95;  // `sluice store estimate` plans with 94 %.
 constexpr std::string_view kMoreAgents =
     "raise store.agents; `sluice store estimate` shows the memory and disk space that this needs";
 
@@ -40,8 +41,8 @@ void near_limit(const Facts& facts, Found& found) {
                           with_commas(use.used), with_commas(use.limit), unit),
               std::string(remedy));
   };
-  // `sluice store estimate` plans with 94 %.
-  if (const Use agents = agents_of(facts); !agents.reaches(100)) add(agents, 95, "", kMoreAgents);
+  if (const Use agents = agents_of(facts); !agents.reaches(100))
+    add(agents, kNearAgentLimitPercent, "", kMoreAgents);
   const auto& load = facts.status.renewals();
   add({"heartbeats", load.heartbeats(), load.heartbeats_limit()}, 80, " a second",
       "raise leases.default-s and leases.min-s, or raise limits.heartbeats-per-second");
@@ -51,15 +52,27 @@ void near_limit(const Facts& facts, Found& found) {
 }
 
 void near_capacity(const Facts& facts, Found& found) {
-  for (const Capacity& one : facts.capacities) {
-    if (!Use{{}, one.used, one.limit}.reaches(80)) continue;
+  const auto add = [&](const Use& use, std::string_view owner, std::string_view remedy) {
+    if (!use.reaches(80)) return;
     found
-        .add(std::string(one.table),
-             fmt::format("tenant {} is at {} of its limit: {} of {}", one.tenant_name,
-                         percent_text(one.used, one.limit), with_commas(one.used),
-                         with_commas(one.limit)),
-             std::string(one.remedy))
-        .labels = {{"table", std::string(one.table)}};
+        .add(use.name,
+             fmt::format("{} is at {} of its limit: {} of {}", owner,
+                         percent_text(use.used, use.limit), with_commas(use.used),
+                         with_commas(use.limit)),
+             std::string(remedy))
+        .labels = {{"table", use.name}};
+  };
+  for (const Capacity& one : facts.capacities) {
+    add({std::string(one.table), one.used, one.limit},
+        one.tenant == 0 ? "the router" : "tenant " + one.tenant_name, one.remedy);
+  }
+  // Other problems take over when these tables are fuller.
+  if (const Use agents = agents_of(facts); !agents.reaches(kNearAgentLimitPercent))
+    add({"store.agents", agents.used, agents.limit}, "the router", kMoreAgents);
+  for (const Use& table : dataplane_tables(facts)) {
+    if (table.reaches(kTableFillingPercent)) continue;
+    add({"dataplane." + table.name, table.used, table.limit}, "the router",
+        remedy_for_table(table));
   }
 }
 
@@ -211,7 +224,7 @@ constexpr Row kRows[] = {
      "Agents are at 95 % of their limit, or heartbeats or requests at 80 %",
      "raise the limit", near_limit},
     {"near_capacity", Severity::kNote, kNearCapacity,
-     "A tenant needs 80 % of a quota, or of its share of a table",
+     "A tenant or the router needs 80 % of a quota or of a table",
      "`sluice status` names the table and the remedy", near_capacity},
     {"drain_inherited", Severity::kNote, {"SluiceDrainInherited", "15m"},
      "A new process has taken the name of a drained replica, and is drained too",

@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <array>
 
 #include "controlplane/api/health/facts.hpp"
 #include "controlplane/api/health/stuck_ports.hpp"
@@ -87,18 +86,13 @@ void worker_overloaded(const Facts& facts, Found& found) {
 }
 
 void add_tables(const Facts& facts, bool are_full, Found& found) {
-  const auto& tables = facts.status.dataplane().tables();
-  const std::array all{Use{"routes", tables.routes(), tables.routes_capacity()},
-                       Use{"adjacencies", tables.adjacencies(), tables.adjacencies_capacity()},
-                       Use{"groups", tables.groups(), tables.groups_capacity()}, facts.members};
-  for (const Use& table : all) {
-    if (!table.reaches(90) || table.reaches(95) != are_full) continue;
+  for (const Use& table : dataplane_tables(facts)) {
+    if (!table.reaches(kTableFillingPercent) || table.reaches(95) != are_full) continue;
     found
-        .add(
-            table.name,
-            fmt::format("the table is {} full: {} of {}", percent_text(table.used, table.limit),
-                        with_commas(table.used), with_commas(table.limit)),
-            fmt::format("raise dataplane.{}, then: systemctl restart sluice-dataplane", table.name))
+        .add(table.name,
+             fmt::format("the table is {} full: {} of {}", percent_text(table.used, table.limit),
+                         with_commas(table.used), with_commas(table.limit)),
+             remedy_for_table(table))
         .labels = {{"table", table.name}};
   }
 }

@@ -36,9 +36,10 @@ Family capacity_ratios(const std::vector<health::Capacity>& capacities) {
   std::map<std::string_view, double> highest;
   for (const health::Capacity& one : capacities)
     highest[one.table] = std::max(highest[one.table], one.ratio());
-  Family ratios("sluice_capacity_used_ratio",
-                "Part of a quota or of a share of a table that is needed, for the fullest tenant",
-                Kind::kGauge);
+  Family ratios(
+      "sluice_capacity_used_ratio",
+      "Part of a quota or of a table that is needed, for the router or its fullest tenant",
+      Kind::kGauge);
   for (const auto& [table, ratio] : highest)
     ratios.add(ratio, {{"table", std::string(table)}});
   return ratios;

@@ -4,9 +4,12 @@
 #include <cstdint>
 #include <string_view>
 
+#include "controlplane/cluster/replication/protocol/claim_table.hpp"
+#include "controlplane/cluster/replication/protocol/offer_table.hpp"
 #include "controlplane/delivery/capabilities/address_book.hpp"
 #include "controlplane/delivery/selectors/selectors.hpp"
 #include "controlplane/registry/registry.hpp"
+#include "controlplane/routing/tables/name_match_table.hpp"
 
 namespace sluice::controlplane {
 namespace capacities {
@@ -20,22 +23,36 @@ struct Fill {
 struct Subject : CapacitySources {
   std::uint16_t id;
   const TenantInfo& tenant;
+  const SharedRoom& shared_expressions;
 
   const Shares& shares() const { return registry.directory.admission().shares(); }
   Fill share_of(const Reserves& table) const { return {table.used().of(id), table.limit_of(id)}; }
-  // Without reserves, a share is the whole table, which the problem table_filling reports.
+  Fill share_of(const SharedRoom& room) const { return {room.of(id), room.limit_of(id)}; }
+  // Without reserves, a share is the whole table, which the health rows judge by the status.
   Fill reserved_share_of(const Reserves& table) const {
     return table.has_reserves() ? share_of(table) : Fill{};
   }
 };
 
+template <class Measured>
 struct Row {
   std::string_view table;
   std::string_view remedy;
-  Fill (*measure)(const Subject& of);
+  Fill (*measure)(const Measured& of);
 };
 
-constexpr Row kRows[] = {
+constexpr Row<CapacitySources> kRouterRows[] = {
+    {"name-matches", "remove wildcard names from content rules, or make them narrower",
+     [](const CapacitySources& of) {
+       return Fill{of.name_matches.size(), of.name_matches.capacity()};
+     }},
+    {"cluster-agents", "remove agents at other routers, or split the cluster",
+     [](const CapacitySources& of) {
+       return of.claims == nullptr ? Fill{} : Fill{of.claims->size(), of.claims->limit()};
+     }},
+};
+
+constexpr Row<Subject> kTenantRows[] = {
     {"agents", "raise tenants[].agents",
      [](const Subject& of) {
        return Fill{of.registry.agents().counts().of(of.id), of.tenant.agents};
@@ -55,8 +72,8 @@ constexpr Row kRows[] = {
        return Fill{of.registry.revocations.in_force(of.id), Revocations::kMostInForce};
      }},
     {"pass-history",
-     "idle passes may otherwise expire without a warning, so give tasks passes for at most one "
-     "day, and revoke the passes that are no longer needed",
+     "raise store.passes, then: systemctl restart sluice-controlplane; otherwise idle passes may "
+     "expire without a warning",
      [](const Subject& of) {
        const PassHistory& history = of.registry.leases.credentials().history();
        return Fill{history.needed(of.id), history.limit_of(of.id)};
@@ -67,6 +84,17 @@ constexpr Row kRows[] = {
      [](const Subject& of) { return of.share_of(of.shares().slots); }},
     {"group-routes", "raise dataplane.routes, then: systemctl restart sluice-dataplane",
      [](const Subject& of) { return of.reserved_share_of(of.shares().routes); }},
+    {"cluster-expressions",
+     "use fewer expressions at this router, or move some of their callers to other routers; if the "
+     "limit was reached, then: systemctl restart sluice-controlplane",
+     [](const Subject& of) {
+       return of.expression_limit == 0 ? Fill{} : of.share_of(of.shared_expressions);
+     }},
+    {"cluster-capabilities",
+     "serve fewer distinct capabilities at other routers, or split the cluster",
+     [](const Subject& of) {
+       return of.offers == nullptr ? Fill{} : of.share_of(of.offers->room());
+     }},
     // The last two shares bind only tenants with a quota of agents.
     {"members", "raise dataplane.members, then: systemctl restart sluice-dataplane",
      [](const Subject& of) {
@@ -78,15 +106,29 @@ constexpr Row kRows[] = {
      }},
 };
 
+// Returns the room that this router's expressions need at each other router. The result may be too
+// high, because it includes plain names from `sluice capability add`.
+SharedRoom shared_expressions(const CapacitySources& sources) {
+  SharedRoom room(sources.expression_limit);
+  for (const auto& [id, tenant] : sources.tenants)
+    room.add(id, sources.addresses.needed_of(id));
+  return room;
+}
+
 }  // namespace
 }  // namespace capacities
 
 std::vector<health::Capacity> measure_capacities(const CapacitySources& sources) {
   std::vector<health::Capacity> all;
-  for (const capacities::Row& row : capacities::kRows) {
+  for (const auto& row : capacities::kRouterRows) {
+    const auto [used, limit] = row.measure(sources);
+    all.push_back({row.table, row.remedy, 0, {}, used, limit});
+  }
+  const SharedRoom expressions = capacities::shared_expressions(sources);
+  for (const auto& row : capacities::kTenantRows) {
     const std::size_t before = all.size();
     for (const auto& [id, tenant] : sources.tenants) {
-      const auto [used, limit] = row.measure({sources, id, tenant});
+      const auto [used, limit] = row.measure({sources, id, tenant, expressions});
       if (used != 0 && limit != 0)
         all.push_back({row.table, row.remedy, id, tenant.name, used, limit});
     }

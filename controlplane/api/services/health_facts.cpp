@@ -12,6 +12,7 @@
 #include "controlplane/api/services/capacities.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/api/services/passes_service.hpp"
+#include "controlplane/cluster/replication/cluster_parts.hpp"
 #include "controlplane/delivery/capabilities/capability.hpp"
 #include "controlplane/delivery/rules/rule_manager.hpp"
 #include "controlplane/registry/inband.hpp"
@@ -20,6 +21,8 @@
 #include "controlplane/routing/link/link.hpp"
 #include "controlplane/routing/tables/forwarding.hpp"
 #include "controlplane/routing/tables/next_hop_table.hpp"
+#include "controlplane/routing/tables/programmer.hpp"
+#include "controlplane/routing/tables/shared_addresses.hpp"
 #include "sluice/link/bond_state.hpp"
 #include "sluice/link/nics.hpp"
 
@@ -242,15 +245,24 @@ health::Trends::Sample sample_health(const Subsystems& subsystems) {
   return sample;
 }
 
+std::vector<health::Capacity> capacities_of(const Subsystems& subsystems) {
+  if (subsystems.selectors == nullptr) return {};
+  CapacitySources sources{subsystems.registry, subsystems.tenants, subsystems.capabilities.book(),
+                          *subsystems.selectors, subsystems.programmer.name_matches()};
+  if (const replication::Replication* exchange = subsystems.cluster.exchange.load()) {
+    sources.expression_limit = kMaxSharedExpressions;
+    sources.claims = &exchange->claims();
+    sources.offers = &exchange->offers();
+  }
+  return measure_capacities(sources);
+}
+
 void fill_facts(const Subsystems& subsystems, health::Facts& facts) {
   facts.agents_ahead_ns = subsystems.inband.credentials().wrong_times().ahead_ns;
   facts.logs.push_back({"control plane", subsystems.runtime.log_waits_ns()});
   list_ending_passes(subsystems.registry, subsystems.tenants, realtime_ns() / kNsPerSecond,
                      facts.ending_passes);
-  if (subsystems.selectors != nullptr) {
-    facts.capacities = measure_capacities({subsystems.registry, subsystems.tenants,
-                                           subsystems.capabilities.book(), *subsystems.selectors});
-  }
+  facts.capacities = capacities_of(subsystems);
   facts.inherited_drains = facts_of::inherited_drains(subsystems.registry);
   for (const config::Tenant& tenant : subsystems.runtime.config().tenants)
     if (tenant.readable_for_rules) facts.readable_for_rules.push_back(tenant.name);

@@ -133,6 +133,8 @@ class Replication final : public controlplane::OtherRouters,
   void ask_for(const controlplane::Requester& who, std::function<void(Answer)> done) override;
 
   std::size_t routers() const { return peers_.size(); }
+  const ClaimTable& claims() const { return claims_; }
+  const OfferTable& offers() const { return replica_.offers(); }
   RemoteRoutes& routes() { return *routes_; }
   Finder& finder() { return finder_; }
   Expressions& expressions() { return expressions_; }

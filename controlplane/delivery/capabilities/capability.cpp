@@ -95,9 +95,12 @@ Result<std::uint32_t> CapabilityGroups::lease(const Expression& expression, std:
                   "reserved for other tenants (limits.reserved-percent)");
 }
 
-// Expressions of departed agents must not take the dataplane's groups from any tenant.
+// Expressions of departed agents must not take the dataplane's groups from any tenant, or the room
+// that other routers have for this router's expressions.
 void CapabilityGroups::release_abandoned() {
-  if (shares_.groups.is_tight() || shares_.slots.is_tight() || shares_.routes.is_tight())
+  const bool is_book_tight = 3 * book_.all().size() >= 2 * kMaxSharedExpressions;
+  if (is_book_tight || shares_.groups.is_tight() || shares_.slots.is_tight() ||
+      shares_.routes.is_tight())
     book_.release_abandoned(shares_.time);
 }
 

@@ -20,6 +20,8 @@ class CredentialTable {
  public:
   static constexpr std::uint32_t kNoNumber = UINT32_MAX;
 
+  explicit CredentialTable(std::size_t remembered_passes) : history_(remembered_passes) {}
+
   // Returns the number of the credential for one more lease.
   std::uint32_t hold(const Credential& credential);
   // Like hold(), for a lease from the store, whose credential nobody has checked in this process.

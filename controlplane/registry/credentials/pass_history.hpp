@@ -28,7 +28,7 @@ enum class PassStanding : std::uint8_t {
 
 class PassHistory {
  public:
-  static constexpr std::size_t kCapacity = 10'000;  // See PassMap.
+  static constexpr std::size_t kCapacity = 10'000;  // This is the default of store.passes.
   // api/health/rows_agents.cpp applies these two times to the list of passes.
   static constexpr std::uint64_t kShortS = 86'400;
   static constexpr std::uint64_t kLongestIdleS = std::uint64_t{35} * 86'400;
@@ -81,6 +81,10 @@ class PassHistory {
   using RevocationEvents = PassMap<PassId, RevocationEvent>::Map;
   using IsRevoked = std::function<bool(const Credential& pass)>;
 
+  // `capacity` is the limit of each PassMap.
+  explicit PassHistory(std::size_t capacity = kCapacity)
+      : entries_(capacity), expiries_(capacity), revocations_(capacity) {}
+
   static bool is_short(std::uint32_t issued_s, std::uint32_t expires_s) {
     return expires_s <= issued_s + kShortS;
   }
@@ -124,9 +128,9 @@ class PassHistory {
   Iterator retire(Iterator at);
   void note_gone(const Key& key, const Entry& entry);
 
-  PassMap<Key, Entry> entries_{kCapacity};
-  PassMap<PassId, Expiry> expiries_{kCapacity};
-  PassMap<PassId, RevocationEvent> revocations_{kCapacity};
+  PassMap<Key, Entry> entries_;
+  PassMap<PassId, Expiry> expiries_;
+  PassMap<PassId, RevocationEvent> revocations_;
   TenantCounts needed_;
   std::uint64_t now_s_ = 0;
   bool has_changed_ = false;

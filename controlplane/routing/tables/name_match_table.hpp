@@ -35,6 +35,8 @@ class NameMatchTable {
   void hold(const Id& pattern, const Id& agent);
   void release(const Id& pattern, const Id& agent);
   void tick(std::uint64_t now_ns);
+  std::size_t size() const noexcept { return holders_.size(); }
+  std::size_t capacity() const noexcept { return capacity_; }
 
   // The feed calls these functions.
   void queue_all();

@@ -3,6 +3,7 @@
 // controlplane/delivery/capabilities, for controlplane/cluster/replication. Control thread only.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
@@ -13,6 +14,10 @@
 #include "sluice/base/result.hpp"
 
 namespace sluice::controlplane {
+
+// A router accepts this many expressions from each other router, as a SharedRoom, so that a faulty
+// router cannot take all memory.
+inline constexpr std::size_t kMaxSharedExpressions = 100'000;
 
 // Number of agents of each tenant.
 using Fits = std::map<std::uint16_t, std::uint32_t>;

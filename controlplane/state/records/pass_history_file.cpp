@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "config/config.hpp"
 #include "config/os/read_file.hpp"
 #include "config/os/whole_file.hpp"
 #include "config/process/log.hpp"
@@ -58,8 +59,9 @@ struct PassHistoryFile::Copy {
 
 PassHistoryFile::PassHistoryFile(const std::string& state_dir, PassHistory& history)
     : path_(state_dir + "/pass-history"), history_(history) {
-  // All tenants together have twice the capacity, for each of two kinds of passes.
-  constexpr std::size_t kMaxBytes = 4 * PassHistory::kCapacity * 512;
+  // All tenants together have twice the capacity, for each of two kinds of passes. The file may
+  // have been written with a higher store.passes.
+  constexpr std::size_t kMaxBytes = std::size_t{4} * config::Store::kMaxPasses * 512;
   std::istringstream lines(config::read_bytes(path_, kMaxBytes).value_or(""));
   for (std::string line; std::getline(lines, line);)
     pass_file::read_line(line, history);

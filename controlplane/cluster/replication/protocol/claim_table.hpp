@@ -99,6 +99,7 @@ class ClaimTable {
   }
   const Id& router(std::uint32_t origin) const { return origins_[origin].router; }
   std::size_t size() const { return size_; }
+  std::size_t limit() const { return limit_; }
   bool has_room(std::size_t claims) const { return size_ + claims <= limit_; }
   std::size_t size_of(std::uint32_t origin) const { return origins_[origin].size; }
   // Number of claims that do not lead.

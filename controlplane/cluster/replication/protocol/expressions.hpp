@@ -55,8 +55,6 @@ class Expressions {
  private:
   using Told = std::shared_ptr<const controlplane::Fits>;
   using Users = std::vector<std::uint16_t>;  // tenants, sorted; 0: all
-  // A limit, so that a faulty router cannot take all memory.
-  static constexpr std::size_t kMostWanted = 100'000;
 
   struct Want {
     Users users;
@@ -96,7 +94,7 @@ class Expressions {
   };
   struct Peer {
     std::map<Id, Want> wants;
-    controlplane::SharedRoom room{kMostWanted};
+    controlplane::SharedRoom room{controlplane::kMaxSharedExpressions};
     bool answered = false;
     bool is_listing = false;  // it is sending its complete list
     UnsentUses uses;

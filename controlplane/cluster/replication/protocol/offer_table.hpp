@@ -62,6 +62,7 @@ class OfferTable {
   std::size_t size_of(std::uint32_t origin) const {
     return origin < places_.size() ? places_[origin].size() : 0;
   }
+  const controlplane::SharedRoom& room() const { return room_; }
   bool has_room(std::size_t offers) const { return room_.anybody_may_take(offers); }
 
  private:

@@ -28,6 +28,7 @@ struct ChurnRouter {
   ChurnRouter(const config::Config& config, Tenants the_tenants, Time& the_now)
       : now(the_now),
         tenants(std::move(the_tenants)),
+        registry(SipKey{1, 2}, {.remembered_passes = config.store.passes}),
         persistence(Persistence::open(config).value()),
         history_file(config.router.state_dir, registry.leases.credentials().history()) {
     registry.directory.observe(forwarding);
@@ -115,7 +116,7 @@ struct ChurnRouter {
   const Endpoint host = parse_endpoint("10.0.0.2:7601").value_or(Endpoint{});
   const Tenants tenants;
   asio::io_context io;
-  Registry registry{SipKey{1, 2}};
+  Registry registry;
   Programmer programmer;
   NoHops kernel;
   NextHopTable next_hops{programmer, kernel, registry.contacts, {0}};

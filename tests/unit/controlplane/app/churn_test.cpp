@@ -13,6 +13,8 @@
 #include "controlplane/api/health/table.hpp"
 #include "controlplane/api/services/capacities.hpp"
 #include "controlplane/api/services/passes_service.hpp"
+#include "controlplane/cluster/replication/protocol/claim_table.hpp"
+#include "controlplane/cluster/replication/protocol/offer_table.hpp"
 #include "controlplane/store/maintenance.hpp"
 #include "tests/unit/controlplane/app/churn_router.hpp"
 
@@ -29,6 +31,15 @@ constexpr std::uint64_t kMb = 1'000'000;
 std::uint64_t heap_bytes() {
   const auto heap = ::mallinfo2();
   return heap.uordblks + heap.hblkhd;
+}
+
+std::string nearly_full(const CapacitySources& sources) {
+  health::Facts facts;
+  facts.capacities = measure_capacities(sources);
+  std::string tables;
+  for (const health::Finding& finding : health::find_problems(facts))
+    if (finding.name == "near_capacity") tables += finding.check + " ";
+  return tables;
 }
 
 class ChurnTest : public ::testing::Test {
@@ -60,6 +71,10 @@ class ChurnTest : public ::testing::Test {
         now_);
     router_->tick();
     return (clock_ns(CLOCK_PROCESS_CPUTIME_ID) - began_ns) / kNsPerMs;
+  }
+  CapacitySources sources() const {
+    return {router_->registry, router_->tenants, router_->groups.book(), router_->wired.selectors,
+            router_->programmer.name_matches()};
   }
   std::uint32_t now_s() const {
     return static_cast<std::uint32_t>(now_.realtime_ns / kNsPerSecond);
@@ -121,8 +136,7 @@ class ChurnTest : public ::testing::Test {
   void expect_warnings() const {
     health::Facts facts;
     list_ending_passes(router_->registry, router_->tenants, now_s(), facts.ending_passes);
-    facts.capacities = measure_capacities(
-        {router_->registry, router_->tenants, router_->groups.book(), router_->wired.selectors});
+    facts.capacities = measure_capacities(sources());
     std::map<std::string, std::string> messages;
     for (const health::Finding& finding : health::find_problems(facts))
       messages[finding.name] += finding.message + "\n";
@@ -203,15 +217,7 @@ TEST_F(ChurnTest, StateFollowsTheLiveDataAndWarningsRemain) {
 }
 
 TEST_F(ChurnTest, TheStatusReportsQuotasThatLiveEntriesFill) {
-  const auto reported = [this] {
-    health::Facts facts;
-    facts.capacities = measure_capacities(
-        {router_->registry, router_->tenants, router_->groups.book(), router_->wired.selectors});
-    std::string tables;
-    for (const health::Finding& finding : health::find_problems(facts))
-      if (finding.name == "near_capacity") tables += finding.check + " ";
-    return tables;
-  };
+  const auto reported = [this] { return nearly_full(sources()); };
   for (int number = 1; number < 800; ++number)
     join(web_, fmt::format("render and not task:{}", number));
   EXPECT_EQ(reported(), "");
@@ -236,6 +242,61 @@ TEST_F(ChurnTest, TheStatusReportsQuotasThatLiveEntriesFill) {
     ids.push_back({.text = fmt::format("{:016x}", id), .pass = id, .agent = {}});
   ASSERT_TRUE(router_->registry.revocations.revoke(ids, order));
   EXPECT_EQ(reported(), "revocations ");
+}
+
+TEST_F(ChurnTest, AFullHistoryOfPassesCanBeEnlarged) {
+  const auto restart_with = [this](std::uint32_t passes) {
+    config_.store.passes = passes;
+    restart();
+    return router_->registry.leases.credentials().history().needed(1);
+  };
+  const auto add_clients = [this](int count) {
+    for (int number = 0; number < count; ++number) {
+      const std::string service = fmt::format("acme/client/n{}", ++passes_);
+      router_->registry.leases.credentials().history().begin_use(
+          {CredentialKind::kPass, 1, 1, passes_, now_s(), now_s() + 90 * kDayS, service});
+    }
+  };
+  restart_with(100);
+  add_clients(120);
+  EXPECT_EQ(nearly_full(sources()), "pass-history ");
+  EXPECT_EQ(restart_with(1000), 100U);
+  add_clients(50);
+  EXPECT_EQ(nearly_full(sources()), "");
+  EXPECT_EQ(restart_with(1000), 150U);
+  EXPECT_EQ(restart_with(100), 100U);
+}
+
+TEST_F(ChurnTest, TheStatusReportsTheTablesOfACluster) {
+  const replication::ClaimTable claims(SipKey{1, 2}, 10);
+  replication::OfferTable offers(10);
+  AddressBook book;
+  const auto use_expressions = [&](int count) {
+    for (int number = 0; number < count; ++number) {
+      const auto expression = Expression::parse(fmt::format("render and not task:{}", number));
+      for (const auto& [id, tenant] : router_->tenants)
+        ASSERT_TRUE(book.lease(*expression, id, now_.monotonic_ns));
+    }
+  };
+  CapacitySources in_cluster{router_->registry,
+                             router_->tenants,
+                             book,
+                             router_->wired.selectors,
+                             router_->programmer.name_matches(),
+                             100,
+                             &claims,
+                             &offers};
+  use_expressions(56);
+  EXPECT_EQ(nearly_full(in_cluster), "");
+  use_expressions(57);
+  EXPECT_EQ(nearly_full(in_cluster), "cluster-expressions cluster-expressions ")
+      << "each tenant has room for only 71 beside the other";
+  in_cluster.expression_limit = 0;
+  EXPECT_EQ(nearly_full(in_cluster), "") << "a single router has no such limit";
+
+  for (int number = 0; number < 8; ++number)
+    offers.set(0, {id_of_name(std::to_string(number)), 1}, 1);
+  EXPECT_EQ(nearly_full(in_cluster), "cluster-capabilities ");
 }
 
 }  // namespace

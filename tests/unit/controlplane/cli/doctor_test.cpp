@@ -357,8 +357,10 @@ TEST_F(DoctorRouter, AFileThatIsNotValidIsAProblem) {
 TEST_F(DoctorRouter, FindsTheWorstFirst) {
   auto& tables = *status().mutable_dataplane()->mutable_tables();
   tables.set_groups_capacity(100);
-  tables.set_groups(89);
+  tables.set_groups(79);
   EXPECT_TRUE(problems_of(status()).empty());
+  tables.set_groups(89);
+  EXPECT_FALSE(is_wrong(problems_of(status())));
   tables.set_groups(95);
   status().mutable_cluster()->add_obstacles("r3 is down");
   status().mutable_store()->set_error("No space left on device");
@@ -424,8 +426,11 @@ TEST(DoctorOfLoad, SaysHowNearTheLimitsAre) {
   load.set_heartbeats_limit(100);
   load.set_requests_limit(100);
   load.set_requests(79);
-  status.mutable_registry()->set_agents(941);  // as `sluice store estimate` plans it
+  status.mutable_registry()->set_agents(799);
   EXPECT_TRUE(problems_of(status).empty());
+  status.mutable_registry()->set_agents(941);  // as `sluice store estimate` plans it
+  EXPECT_EQ(problems_of(status).at(0).name, "near_capacity");
+  EXPECT_FALSE(is_wrong(problems_of(status)));
   status.mutable_registry()->set_agents(960);
   load.set_heartbeats(85);
   const Findings near = problems_of(status);

@@ -144,6 +144,13 @@ TEST(AllowedTenants, ServeTheAddressesWhoseNamesAreAllListed) {
   EXPECT_EQ(serving_tenants(tenants, 2, "gpu"), Numbers{2});
 }
 
+TEST(SharedRoom, ATenantsLimitIsWhatItHasWhenOthersHaveOverfilledTheRoom) {
+  SharedRoom room(10);
+  room.add(1, 25);
+  room.add(2, 3);
+  EXPECT_EQ(room.limit_of(2), 3U);
+}
+
 class TenantLimitsTest : public InBandTest {
  protected:
   TenantLimitsTest()

@@ -14,7 +14,7 @@ constexpr std::uint64_t kNowS = 20'000 * kDayS;
 void fill_dataplane(api::DataplaneStatus& dataplane) {
   dataplane.add_workers()->set_core(1);
   auto& tables = *dataplane.mutable_tables();
-  tables.set_routes(89);
+  tables.set_routes(79);
   tables.set_routes_capacity(100);
   tables.set_mbufs(1000);
   for (const char* name : {"agents", "uplink"}) {
@@ -59,7 +59,7 @@ void ToyRouter::heal() {
   status.add_disks()->set_use("store");
   status.mutable_disks(0)->set_total_bytes(std::uint64_t{100} << 30);
   status.mutable_disks(0)->set_free_bytes(std::uint64_t{1} << 30);
-  status.mutable_registry()->set_agents(94);
+  status.mutable_registry()->set_agents(79);
   status.mutable_registry()->set_agents_limit(100);
   status.mutable_cluster()->set_routers(1);
   facts.disk_waits = {{"store", "/var/lib/sluice", 4 * kNsPerSecond}};
@@ -254,6 +254,12 @@ const std::vector<Cause>& all_causes() {
       {"near_limit", "95 of 100", [](R& r) { r.facts.status.mutable_registry()->set_agents(95); }},
       {"near_capacity", "tenant acme is at 80",
        [](R& r) { r.facts.capacities = {{"addresses", "raise it", 1, "acme", 80, 100}}; }},
+      {"near_capacity", "the router is at 80",
+       [](R& r) { r.facts.status.mutable_registry()->set_agents(80); }},
+      {"near_capacity", "94 of 100",
+       [](R& r) { r.facts.status.mutable_registry()->set_agents(94); }},
+      {"near_capacity", "80 of 100", [](R& r) { r.dataplane().mutable_tables()->set_routes(80); }},
+      {"near_capacity", "89 of 100", [](R& r) { r.facts.members = {"members", 89, 100}; }},
       {"drain_inherited", "a/b/c/1 has restarted",
        [](R& r) { r.facts.inherited_drains = {"a/b/c/1"}; }},
       {"overload", "3 requests", [](R& r) { r.facts.status.mutable_renewals()->set_dropped(3); }},

@@ -86,23 +86,25 @@ class MeasuredControlPlane {
   }
 
   std::vector<prometheus::MetricFamily> collect() const {
-    return collect_metrics(
-        {.registry = registry_,
-         .forwarding = forwarding_,
-         .next_hops = next_hops_,
-         .inband = wired_.inband,
-         .link = link_,
-         .programmer = programmer_,
-         .ports = {},
-         .logs_lost = [] { return 0; },
-         .store = [] { return StoreInfo{}; },
-         .image = [] { return ImageManagerInfo{}; },
-         .cluster = cluster_,
-         .rules = rules_,
-         .selectors = &selectors_,
-         .dead_letters = &dead_letters_,
-         .capacities =
-             [this] { return measure_capacities({registry_, tenants_, {}, selectors_}); }});
+    return collect_metrics({.registry = registry_,
+                            .forwarding = forwarding_,
+                            .next_hops = next_hops_,
+                            .inband = wired_.inband,
+                            .link = link_,
+                            .programmer = programmer_,
+                            .ports = {},
+                            .logs_lost = [] { return 0; },
+                            .store = [] { return StoreInfo{}; },
+                            .image = [] { return ImageManagerInfo{}; },
+                            .cluster = cluster_,
+                            .rules = rules_,
+                            .selectors = &selectors_,
+                            .dead_letters = &dead_letters_,
+                            .capacities =
+                                [this] {
+                                  return measure_capacities(
+                                      {registry_, tenants_, {}, selectors_, name_matches_});
+                                }});
   }
 
  private:
@@ -127,6 +129,7 @@ class MeasuredControlPlane {
   SilentKernel kernel_;
   asio::io_context io_;
   Programmer programmer_;
+  const NameMatchTable& name_matches_ = programmer_.name_matches();
   Tenants tenants_{{kTenant, {.name = "one", .selectors = 1}}};
   Registry registry_{SipKey{1, 2}};
   Host host_{kernel_, {}};
