@@ -101,6 +101,7 @@ void ControlPlane::Impl::tick() {
   rules->manager().tick(now_ns);
   programmer.name_matches().tick(now_ns);
   pass_history->tick(now_ns);
+  drains_file->tick(now_ns);
   if (now_ns >= next_expiry_ns) {
     const auto tell = [&](const Agent& agent) { expiry_log.add(agent, now_ns); };
     const JournalInfo journal = persistence->journal().info();
@@ -260,6 +261,7 @@ Status ControlPlane::run() {
     self.pauses.turn(monotonic_ns(), thread_used_ns);
   self.dead_letters->letters.finish();
   self.pass_history->save();
+  self.drains_file->save();
   self.persistence->close();
   spdlog::info("event=stopped uptime_s={}", (monotonic_ns() - self.started) / kNsPerSecond);
   spdlog::default_logger()->flush();

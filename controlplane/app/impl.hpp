@@ -41,6 +41,7 @@
 #include "controlplane/routing/link/events.hpp"
 #include "controlplane/routing/link/link_starter.hpp"
 #include "controlplane/routing/link/linked_renewals.hpp"
+#include "controlplane/state/records/inherited_drains_file.hpp"
 #include "controlplane/state/records/lock_file.hpp"
 #include "controlplane/state/records/pass_history_file.hpp"
 #include "controlplane/state/records/persistence.hpp"
@@ -83,6 +84,7 @@ struct ControlPlane::Impl final : public Runtime {
   Registry registry{sip_key, registry_parts()};
   std::unique_ptr<RevokedLeases> revoked;
   std::unique_ptr<PassHistoryFile> pass_history;
+  std::unique_ptr<InheritedDrainsFile> drains_file;
   std::unique_ptr<Netlink> netlink;  // one of these two, by router.kernel
   std::unique_ptr<LocalNetwork> local_network;
   std::unique_ptr<Host> host;
@@ -152,7 +154,7 @@ struct ControlPlane::Impl final : public Runtime {
   CredentialCheck::Hooks credential_hooks();
   void make_inband();
   void connect_parts();
-  void enforce_revocations();
+  Status restore_state();
   Result<std::unique_ptr<membership::Membership>> make_member(const config::Config& config);
   void enter_cluster(std::uint64_t keep_claims_until_ns, std::size_t routers_before);
   void connect_exchange(replication::Replication& replication);

@@ -85,17 +85,7 @@ Status ControlPlane::Impl::wire() {
   groups->breaker().configure(config_now.capabilities);
   config::release_files(config_now);
   rules->manager().set(config_now);
-  pass_history = std::make_unique<PassHistoryFile>(config_now.router.state_dir,
-                                                   registry.leases.credentials().history());
-  registry.leases.expect(config_now.store.agents);
-  if (auto ok = persistence->restore(registry, *peers, tenants, now()); !ok) return ok;
-  programmer.routes().reserve(registry.agents().size());
-  enforce_revocations();
-  configurator->drop_misnamed_agents();
-  if (auto ok = persistence->restore_addresses(groups->book(), now()); !ok) return ok;
-  if (auto ok = selectors->selectors().restore(); !ok) return fail(ok.error(), "selectors");
-  if (registry.agents().size() != 0)
-    selectors->selectors().leases().expect_earlier_leases(monotonic_ns());
+  if (auto ok = restore_state(); !ok) return ok;
   if (cluster) {
     const std::uint64_t grace_ns = config_now.leases.restart_grace_s * kNsPerSecond;
     enter_cluster(persistence->was_there() ? 0 : monotonic_ns() + grace_ns,
@@ -276,11 +266,24 @@ void ControlPlane::Impl::connect_parts() {
       programmer.routes().set(config::router_id(config_now), {ActionKind::kLocal, kNoIndex, 0, 0});
 }
 
-// Call this after the store has been read.
-void ControlPlane::Impl::enforce_revocations() {
+// Call this after the first configuration has been applied.
+Status ControlPlane::Impl::restore_state() {
+  pass_history = std::make_unique<PassHistoryFile>(config_now.router.state_dir,
+                                                   registry.leases.credentials().history());
+  registry.leases.expect(config_now.store.agents);
+  if (auto ok = persistence->restore(registry, *peers, tenants, now()); !ok) return ok;
+  programmer.routes().reserve(registry.agents().size());
+  drains_file =
+      std::make_unique<InheritedDrainsFile>(config_now.router.state_dir, registry.inherited_drains);
   revoked = std::make_unique<RevokedLeases>(
       registry, [this] { asio::post(io, [this] { revoked->work(now()); }); });
   revoked->review();
+  configurator->drop_misnamed_agents();
+  if (auto ok = persistence->restore_addresses(groups->book(), now()); !ok) return ok;
+  if (auto ok = selectors->selectors().restore(); !ok) return fail(ok.error(), "selectors");
+  if (registry.agents().size() != 0)
+    selectors->selectors().leases().expect_earlier_leases(monotonic_ns());
+  return {};
 }
 
 Result<std::unique_ptr<membership::Membership>> ControlPlane::Impl::make_member(

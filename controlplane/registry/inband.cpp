@@ -7,6 +7,7 @@
 
 #include "agent.pb.h"
 #include "config/process/log.hpp"
+#include "controlplane/registry/drain_step.hpp"
 #include "controlplane/registry/inband_request.hpp"
 #include "controlplane/registry/registration_steps.hpp"
 #include "sluice/base/clock.hpp"
@@ -53,6 +54,13 @@ std::string_view as_text(const IpAddress& address) {
   return {reinterpret_cast<const char*>(address.bytes.data()), address.bytes.size()};
 }
 
+void describe_inherited_drain(const Id& id, const std::string& name, InBand::Outcome& outcome) {
+  if (outcome.log.empty())
+    outcome.log = fmt::format("event=agent_restarted id={} name={}", to_string(id), name);
+  outcome.log += " drain=inherited";
+  outcome.warn = true;
+}
+
 }  // namespace
 
 InBand::InBand(Parts parts, const SipKey& key, InBandOptions options)
@@ -74,6 +82,10 @@ InBand::InBand(Parts parts, const SipKey& key, InBandOptions options)
                  return std::move(settled.reply);
                }),
       limits_(limits_of(options_.requests_per_second)) {
+  steps_.push_back(
+      std::make_unique<DrainStep>(registry_, [this](const Id& id, std::uint16_t tenant) {
+        return others_ != nullptr && others_->is_drained(id, tenant);
+      }));
   steps_.push_back(std::make_unique<SelectorStep>(selectors_, credentials_));
   steps_.push_back(std::make_unique<HeartbeatStep>(renewals_));
   steps_.push_back(std::make_unique<CallReportStep>(parts.reports, renewals_.policy()));
@@ -229,13 +241,11 @@ InBand::Outcome InBand::do_register(const Request& request) {
     if (outcome->asks) outcome->asks->is_arriving = body.arriving();
     return *std::move(outcome);
   }
-  const bool inherits_drain = keep_draining(request, body, capabilities);
-  return grant(request, body, capabilities, standby, inherits_drain);
+  return grant(request, body, capabilities, standby);
 }
 
 InBand::Outcome InBand::grant(const Request& request, const agent::Register& body,
-                              std::span<const std::string> capabilities, bool standby,
-                              bool inherits_drain) {
+                              std::span<const std::string> capabilities, bool standby) {
   // These are kept for the same reason as the body.
   thread_local std::string reply_bytes;
   thread_local agent::RegisterReply reply;
@@ -285,7 +295,7 @@ InBand::Outcome InBand::grant(const Request& request, const agent::Register& bod
   const bool is_new = granted->fresh || granted->moved || granted->role || has_restarted;
   outcome.accepted = is_new ? Accepted::kNewAgent : Accepted::kRenewal;
   describe(request, body.name(), standby, *granted, outcome);
-  if (inherits_drain) report_inherited_drain(who.id, body.name(), outcome);
+  if (context.inherits_drain) describe_inherited_drain(who.id, body.name(), outcome);
   return outcome;
 }
 

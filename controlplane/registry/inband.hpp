@@ -136,13 +136,10 @@ class InBand {
   Outcome do_register(const Request& request);
   // Runs the steps of a registration that has passed all checks, and requests its lease.
   Outcome grant(const Request& request, const agent::Register& body,
-                std::span<const std::string> capabilities, bool standby, bool inherits_drain);
+                std::span<const std::string> capabilities, bool standby);
   void begin_reply(const Request& request, const Leases::Granted& granted, bool standby,
                    agent::RegisterReply& reply) const;
   Outcome request_list(const Request& request, const std::string& digest);
-  bool keep_draining(const Request& request, const agent::Register& body,
-                     std::vector<std::string>& capabilities);
-  void report_inherited_drain(const Id& id, const std::string& name, Outcome& outcome);
   void describe(const Request& request, const std::string& name, bool standby,
                 const Leases::Granted& granted, Outcome& outcome);
   bool is_for_this_router(const Request& request, const std::string& router) const;

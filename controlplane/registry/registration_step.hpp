@@ -19,6 +19,7 @@ struct RegistrationContext {
   Time now;
   Registration lease;              // The registry is asked for this lease.
   bool changes_selectors = false;  // The reply must wait for the change in `body`.
+  bool inherits_drain = false;     // An earlier program with this name was drained.
 };
 
 class RegistrationStep {

@@ -1,7 +1,6 @@
 #include "controlplane/state/records/pass_history_file.hpp"
 
 #include <fmt/format.h>
-#include <spdlog/spdlog.h>
 
 #include <cstddef>
 #include <sstream>
@@ -9,9 +8,6 @@
 #include <vector>
 
 #include "config/config.hpp"
-#include "config/os/read_file.hpp"
-#include "config/os/whole_file.hpp"
-#include "config/process/log.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
 
@@ -58,11 +54,15 @@ struct PassHistoryFile::Copy {
 };
 
 PassHistoryFile::PassHistoryFile(const std::string& state_dir, PassHistory& history)
-    : path_(state_dir + "/pass-history"), history_(history) {
+    : history_(history),
+      file_(state_dir, {.file = "pass-history",
+                        .thread = "pass-history",
+                        .event = "pass_history_not_saved",
+                        .effect = "after a restart, idle passes may expire without a warning"}) {
   // All tenants together have twice the capacity, for each of two kinds of passes. The file may
   // have been written with a higher store.passes.
   constexpr std::size_t kMaxBytes = std::size_t{4} * config::Store::kMaxPasses * 512;
-  std::istringstream lines(config::read_bytes(path_, kMaxBytes).value_or(""));
+  std::istringstream lines(file_.read(kMaxBytes));
   for (std::string line; std::getline(lines, line);)
     pass_file::read_line(line, history);
 }
@@ -75,11 +75,11 @@ void PassHistoryFile::tick(std::uint64_t now_ns) {
 }
 
 bool PassHistoryFile::save() {
-  if (!history_.take_change() && !has_failed_) return false;
+  if (!history_.take_change() && !file_.has_failed()) return false;
   Copy copy{{history_.entries().begin(), history_.entries().end()},
             {history_.expiries().begin(), history_.expiries().end()},
             {history_.revocations().begin(), history_.revocations().end()}};
-  writer_.post(path_, [this, copy = std::move(copy)] { write(text_of(copy)); });
+  file_.write([copy = std::move(copy)] { return text_of(copy); });
   return true;
 }
 
@@ -99,17 +99,6 @@ std::string PassHistoryFile::text_of(const Copy& copy) {
                         event.in_force, event.is_short);
   }
   return text;
-}
-
-void PassHistoryFile::write(const std::string& text) {
-  auto file = config::WholeFile::create(path_);
-  Status written = file ? file->write(text) : std::unexpected(file.error());
-  if (written) written = file->commit();
-  const bool had_failed = has_failed_.exchange(!written);
-  if (written || had_failed) return;
-  spdlog::warn("event=pass_history_not_saved error={} effect={}",
-               quoted_value(written.error().message()),
-               quoted_value("after a restart, idle passes may expire without a warning"));
 }
 
 }  // namespace sluice::controlplane

@@ -1,14 +1,12 @@
-// Saves the PassHistory in the state directory, so that expiry warnings survive a restart. The file
-// is separate from the store, so earlier releases ignore it, and no agent depends on it.
-// Control thread only; another thread writes the file.
+// Saves the PassHistory in the state directory, so that expiry warnings survive a restart.
+// Control thread only.
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <string>
 
-#include "config/process/errands.hpp"
 #include "controlplane/registry/credentials/pass_history.hpp"
+#include "controlplane/state/records/state_file.hpp"
 
 namespace sluice::controlplane {
 
@@ -26,13 +24,10 @@ class PassHistoryFile {
   struct Copy;
 
   static std::string text_of(const Copy& copy);
-  void write(const std::string& text);
 
-  const std::string path_;
   PassHistory& history_;
   std::uint64_t next_save_ns_ = 0;
-  std::atomic<bool> has_failed_{false};
-  Errands writer_{"pass-history"};  // last, because its thread uses the other members
+  StateFile file_;
 };
 
 }  // namespace sluice::controlplane

@@ -230,8 +230,8 @@ class Driver {
   void follow_silence(std::uint64_t now_ns);
   // Returns the retryable failure "no router answers", with the routers' addresses.
   Failure no_answer() const;
-  // Collects warnings about selectors, the credential and payload-keys, and makes the oldest queued
-  // warning the router_event().
+  // Collects warnings about selectors, the credential and payload-keys, and those from the router.
+  // Makes the oldest queued warning the router_event().
   void emit_warning();
 
   Network& network_;

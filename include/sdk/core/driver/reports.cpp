@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "sdk/core/driver/driver.hpp"
+#include "sluice/base/utf8.hpp"
 
 namespace sluice::agentlib {
 
@@ -76,6 +77,9 @@ void Driver::emit_warning() {
   }
   if (auto text = session_.take_credential_warning())
     warn({.reason = SLUICE_DENIED, .text = std::move(*text)});
+  // A gateway enables warnings only after the registration, so this one must wait.
+  if (auto text = engine_.options().warns ? session_.take_router_warning() : std::nullopt)
+    warn({.reason = SLUICE_INVALID, .text = without_controls(*text)});
   if (auto text = sealer_ ? sealer_->take_warning() : std::nullopt)
     warn({.reason = SLUICE_INVALID, .text = std::move(*text)});
   if (warnings_.empty()) return;

@@ -129,6 +129,10 @@ void Session::take_acceptance(const ReceivedReply& reply, std::uint64_t now_ns) 
   if (asked_changes_ != changes_) renew(now_ns);  // The last change has not been sent yet.
   responses_.accepted();
   state_.note_acceptance();
+  if (reply.text != router_warning_) {
+    router_warning_ = reply.text;
+    is_router_warning_new_ = !reply.text.empty();
+  }
   store_terms(reply, now_ns);
   selectors_.take(reply, reply.sequence, sequence_, now_ns);
   selection_.confirm_copy(reply.sequence, now_ns);

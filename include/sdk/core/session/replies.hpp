@@ -19,7 +19,7 @@ namespace sluice::agentlib {
 // The fields that all replies have.
 struct RouterReply {
   std::uint64_t status = 0;       // A value of agent::Refusal, or 0 for success.
-  std::string text;               // The error message for users.
+  std::string text;               // This is the error message, or a warning after a success.
   std::uint64_t accepted_ns = 0;  // With kBadTime, the router accepts only later timestamps.
 
   bool is_ok() const noexcept { return status == 0; }

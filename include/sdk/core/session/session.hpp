@@ -99,6 +99,11 @@ class Session {
   bool seals() const noexcept { return credential_.has_pass() && identity_.payload_keys.empty(); }
   Selectors& selectors() noexcept { return selectors_; }
   std::optional<std::string> take_credential_warning() { return credential_.pop_warning(); }
+  // Returns a warning from the first router once, although each of its replies repeats it.
+  std::optional<std::string> take_router_warning() {
+    if (!std::exchange(is_router_warning_new_, false)) return std::nullopt;
+    return router_warning_;
+  }
   // Registers with a new pass. If the router refuses it, the earlier one stays. Fails at once if it
   // is not for this agent.
   Status offer_pass(agent::Pass pass, std::uint64_t now_ns);
@@ -292,6 +297,8 @@ class Session {
   std::unique_ptr<LongList> long_list_;  // This is null if the names fit into a registration.
   std::vector<Address> addresses_;
   std::optional<Trial> trial_;
+  std::string router_warning_;
+  bool is_router_warning_new_ = false;
   bool registers_ = true;
   bool is_leaving_ = false;
   bool is_translated_ = false;

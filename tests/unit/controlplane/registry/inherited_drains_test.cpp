@@ -1,6 +1,9 @@
 // A drain stays with an agent's name, and a new program that inherits it is reported.
+#include <cstdlib>
+#include <filesystem>
 #include <string>
 
+#include "controlplane/state/records/inherited_drains_file.hpp"
 #include "sluice/base/traits.hpp"
 #include "tests/unit/controlplane/registry/inband_fixture.hpp"
 
@@ -27,6 +30,11 @@ class InheritedDrainsTest : public InBandTest {
     return inband_.handle(parse_endpoint(from).value_or(Endpoint{}),
                           message(name, body.SerializeAsString(), {}), now());
   }
+  bool warns(const InBand::Outcome& outcome) {
+    const auto reply = parse<agent::RegisterReply>(outcome, MessageType::kRegisterReply);
+    EXPECT_EQ(reply.status(), agent::OK);
+    return reply.message().contains("sluice agent drain --stop");
+  }
   std::uint32_t slot() const { return registry_.agents().find(id_of_name(kName)); }
   void drain(bool is_drained) {
     ASSERT_TRUE(registry_.directory.set_capability(slot(), std::string(kDrainingName), is_drained));
@@ -43,6 +51,32 @@ TEST_F(InheritedDrainsTest, ANewProgramIsReportedUntilTheDrainEnds) {
   drain(false);
   drain(true);
   EXPECT_FALSE(is_reported());
+}
+
+TEST_F(InheritedDrainsTest, EachReplyWarnsTheNewProgramUntilTheOperatorDecides) {
+  EXPECT_FALSE(warns(arrive(kName, 7, "10.0.0.2:1")));
+  EXPECT_TRUE(warns(arrive(kName, 8, "10.0.0.2:2")));
+  EXPECT_TRUE(warns(arrive(kName, 8, "10.0.0.2:2")));
+  registry_.inherited_drains.confirm(id_of_name(kName));
+  EXPECT_FALSE(warns(arrive(kName, 8, "10.0.0.2:2")));
+}
+
+TEST_F(InheritedDrainsTest, ARestartKeepsTheReportOnlyWhileTheAgentIsDrained) {
+  std::string folder = ::testing::TempDir() + "drains-XXXXXX";
+  ASSERT_NE(::mkdtemp(folder.data()), nullptr);
+  const auto restored = [&] {
+    InheritedDrains drains(registry_.agents());
+    InheritedDrainsFile(folder, drains).save();
+    return drains.all().size();
+  };
+  arrive(kName, 8, "10.0.0.2:2");
+  InheritedDrainsFile(folder, registry_.inherited_drains).save();
+  EXPECT_EQ(restored(), 1U);
+  drain(false);
+  EXPECT_EQ(restored(), 0U);
+  drain(true);
+  EXPECT_EQ(restored(), 0U) << "the outdated file has been replaced";
+  std::filesystem::remove_all(folder);
 }
 
 TEST_F(InheritedDrainsTest, TheReportEndsWithTheAgent) {
