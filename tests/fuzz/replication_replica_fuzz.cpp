@@ -253,6 +253,7 @@ class Scene {
         now_.monotonic_ns += kNsPerMs << input_.below(14);
         us_.replica->on_timer(now_);
         handover_.tick(now_);
+        expressions_.retry_refused(now_.monotonic_ns);
         return expressions_.send_changes();
       case 4:
         return ask();
@@ -458,6 +459,7 @@ class Scene {
     Fitting& fitting = *frame.mutable_fitting();
     fitting.set_first(what / 2 % 2 != 0);
     fitting.set_last(what / 4 % 2 != 0);
+    fitting.set_has_room(what / 32 % 2 != 0);
     for (int i = what / 8 % 4; i > 0; --i) {
       fitting.mutable_ids()->append(as_text(id_of_name(any_capability(input_))));
       fitting.add_tenants(input_.below(3));

@@ -85,8 +85,7 @@ constexpr Row<Subject> kTenantRows[] = {
     {"group-routes", "raise dataplane.routes, then: systemctl restart sluice-dataplane",
      [](const Subject& of) { return of.reserved_share_of(of.shares().routes); }},
     {"cluster-expressions",
-     "use fewer expressions at this router, or move some of their callers to other routers; if the "
-     "limit was reached, then: systemctl restart sluice-controlplane",
+     "use fewer expressions at this router, or move some of their callers to other routers",
      [](const Subject& of) {
        return of.expression_limit == 0 ? Fill{} : of.share_of(of.shared_expressions);
      }},

@@ -190,6 +190,7 @@ void AgentExchange::tick(std::uint64_t now_ns, const config::Config& config) {
   if (replication_ == nullptr || !replication_->knows_own_agents()) return;
   replication_->tick(now_ns);
   replication_->expressions().send_changes();
+  replication_->expressions().retry_refused(now_ns);
   introduce(config);
   awaits_revocations_ = replication_->awaits_revocations(now_ns);
   if (is_settled(now_ns)) {

@@ -52,6 +52,7 @@ void Expressions::fill(Peer& peer, Fitting& fitting, std::size_t most_bytes) con
   const auto most_rows = static_cast<int>(std::min((most_bytes / kRowBytes) + 1, kMostOffers));
   UnsentFits& unsent = peer.fits;
   fitting.set_first(std::exchange(unsent.first, false));
+  fitting.set_has_room(std::exchange(unsent.has_room, false));
   while (!unsent.empty() && fitting.tenants_size() < most_rows) {
     if (!unsent.rows.empty()) {
       const UnsentFits::Row row = unsent.rows.back();

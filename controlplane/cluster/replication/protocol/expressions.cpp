@@ -1,5 +1,6 @@
 #include "controlplane/cluster/replication/protocol/expressions.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "sluice/base/names.hpp"
@@ -27,7 +28,7 @@ void Expressions::connect(controlplane::SharedAddresses& addresses) {
 }
 
 Expressions::Peer& Expressions::peer(std::uint32_t number) {
-  if (peers_.size() <= number) peers_.resize(number + std::size_t{1});
+  if (peers_.size() <= number) peers_.resize(number + std::size_t{1}, Peer(limit_));
   return peers_[number];
 }
 
@@ -39,6 +40,8 @@ bool Expressions::has_answered(std::uint32_t number) const {
 void Expressions::reset(std::uint32_t number) {
   peer(number).uses = {};
   peer(number).fits = {};
+  peer(number).refused.clear();
+  peer(number).awaits_repetition = false;
 }
 
 // ---- what this router uses ---------------------------------------------------------------------
@@ -85,6 +88,7 @@ void Expressions::tell_used() {
 }
 
 void Expressions::receive(std::uint32_t number, const Fitting& fitting) {
+  if (fitting.has_room()) peer(number).awaits_repetition = true;
   if (fitting.first()) {
     answers_.visit(number, [](const OfferKey&, auto& offer) {
       offer.seen = false;
@@ -108,7 +112,10 @@ void Expressions::receive(std::uint32_t number, const Fitting& fitting) {
 void Expressions::want(Peer& peer, const std::string& text, Users users) {
   const Id id = id_of_name(text);
   const bool is_new = !peer.wants.contains(id);
-  if (is_new && !peer.room.may_take(users.front())) return;
+  if (is_new && !peer.room.may_take(users.front())) {
+    peer.refused.insert(users.front());
+    return;
+  }
   const bool is_first = !shared_.contains(id);
   for (const auto tenant : users) {
     const auto shared = shared_.find(id);
@@ -204,6 +211,23 @@ void Expressions::send_changes() {
   if (addresses_ == nullptr) return;
   tell_used();
   tell_fits();
+}
+
+void Expressions::retry_refused(std::uint64_t now_ns) {
+  for (std::uint32_t number = 0; number < peers_.size(); ++number) {
+    Peer& peer = peers_[number];
+    if (std::exchange(peer.awaits_repetition, false) && peer.uses.is_greeted) {
+      for (const auto& [id, used] : used_)
+        peer.uses.more.add(id);
+      replica_.wake(number);
+    }
+    const auto has_room = [&](std::uint16_t tenant) { return peer.room.may_take(tenant); };
+    if (now_ns < peer.next_retry_ns || std::ranges::none_of(peer.refused, has_room)) continue;
+    peer.refused.clear();
+    peer.next_retry_ns = now_ns + kRetryNs;
+    peer.fits.has_room = true;
+    replica_.wake(number);
+  }
 }
 
 void Expressions::forget(std::uint32_t number) {

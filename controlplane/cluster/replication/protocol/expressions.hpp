@@ -19,12 +19,18 @@
 #include "controlplane/cluster/replication/protocol/replica.hpp"
 #include "controlplane/registry/shares.hpp"
 #include "controlplane/routing/tables/shared_addresses.hpp"
+#include "sluice/base/clock.hpp"
 
 namespace sluice::replication {
 
 class Expressions {
  public:
-  explicit Expressions(Replica& replica) : replica_(replica) {}
+  // A retry repeats all of the peer's expressions, so a peer that stays at the limit must not cause
+  // one for each place that becomes free.
+  static constexpr std::uint64_t kRetryNs = 10 * kNsPerSecond;
+
+  explicit Expressions(Replica& replica, std::size_t limit = controlplane::kMaxSharedExpressions)
+      : replica_(replica), limit_(limit) {}
   Expressions(const Expressions&) = delete;
   Expressions& operator=(const Expressions&) = delete;
 
@@ -36,6 +42,9 @@ class Expressions {
   void greet(std::uint32_t peer);  // sends this router's expressions; call this after each Hello
   void receive(std::uint32_t peer, const Wanted& wanted);
   void send_changes();  // call this every few milliseconds or after changes
+  // Has the peers repeat the expressions that were refused at the limit, once there is room, and
+  // repeats this router's for the peers that have asked. Call this periodically.
+  void retry_refused(std::uint64_t now_ns);
 
   // These two implement ReplicaEvents::take_alternate() and has_alternate()
   // (expression_frames.cpp).
@@ -87,14 +96,20 @@ class Expressions {
 
     bool first = false;
     bool last = false;  // is due when the round of `changed` has ended
+    bool has_room = false;
     Backlog changed;
     std::vector<Row> rows;  // the rest of the expression that was taken last
 
-    bool empty() const { return !first && !last && changed.empty() && rows.empty(); }
+    bool empty() const { return !first && !last && !has_room && changed.empty() && rows.empty(); }
   };
   struct Peer {
+    explicit Peer(std::size_t limit) : room(limit) {}
+
     std::map<Id, Want> wants;
-    controlplane::SharedRoom room{controlplane::kMaxSharedExpressions};
+    controlplane::SharedRoom room;
+    std::set<std::uint16_t> refused;  // These tenants have had no room since the last retry.
+    std::uint64_t next_retry_ns = 0;
+    bool awaits_repetition = false;  // It has room for expressions that it has refused.
     bool answered = false;
     bool is_listing = false;  // it is sending its complete list
     UnsentUses uses;
@@ -115,6 +130,7 @@ class Expressions {
   void add_rows(Peer& peer, const Id& address) const;
 
   Replica& replica_;
+  std::size_t limit_;
   controlplane::SharedAddresses* addresses_ = nullptr;
   std::vector<Peer> peers_;                          // by number
   std::map<Id, Shared> shared_;                      // the peers' expressions

@@ -76,7 +76,10 @@ struct FakeAddresses final : controlplane::SharedAddresses {
 struct Speaker final : ReplicaEvents {
   Speaker(std::uint8_t number, std::uint64_t epoch) : router(number, epoch) {
     router.replica = std::make_unique<Replica>(router.config, router.log, router.table, *this);
-    expressions = std::make_unique<Expressions>(*router.replica);
+    set_limit(controlplane::kMaxSharedExpressions);
+  }
+  void set_limit(std::size_t limit) {
+    expressions = std::make_unique<Expressions>(*router.replica, limit);
     expressions->connect(addresses);
   }
   void has_frames(std::uint32_t) override {}
@@ -141,6 +144,14 @@ class ExpressionsTest : public ::testing::Test {
       b.work();
       while (carry(a, on_b, b, on_a) || carry(b, on_a, a, on_b))
         quiet = 0;
+    }
+  }
+
+  void retry_after(std::uint64_t ns) {
+    now.monotonic_ns += ns;
+    for (Speaker* speaker : {&b, &a}) {
+      speaker->expressions->retry_refused(now.monotonic_ns);
+      settle();
     }
   }
 
@@ -318,6 +329,49 @@ TEST_F(ExpressionsTest, AnExpressionThatReturnsBeforeItsEndWasSentIsAnsweredAgai
   a.addresses.use({"a and b"});
   settle();
   EXPECT_EQ(a.known("a and b"), "1=3");
+}
+
+TEST_F(ExpressionsTest, ARefusedExpressionIsRetriedWhenThereIsRoomButNotTooOften) {
+  b.set_limit(2);
+  for (const char* text : {"a and 3", "a and 4"})
+    b.addresses.set(text, {{1, 3}});
+  a.addresses.use({"a and 1", "a and 2"}, {1});
+  connect();
+  a.addresses.use({"a and 1", "a and 2", "a and 3"}, {1});
+  settle();
+  retry_after(Expressions::kRetryNs);
+  EXPECT_EQ(frames, 0) << "there is no room yet";
+  EXPECT_EQ(a.known("a and 3"), "");
+
+  a.addresses.use({"a and 2", "a and 3"}, {1});
+  settle();
+  retry_after(0);
+  EXPECT_EQ(a.known("a and 3"), "1=3");
+
+  a.addresses.use({"a and 2", "a and 3", "a and 4"}, {1});
+  settle();
+  a.addresses.use({"a and 3", "a and 4"}, {1});
+  settle();
+  retry_after(Expressions::kRetryNs - 1);
+  EXPECT_EQ(a.known("a and 4"), "");
+  retry_after(1);
+  EXPECT_EQ(a.known("a and 4"), "1=3");
+  EXPECT_EQ(b.addresses.shared.size(), 2U);
+  retry_after(Expressions::kRetryNs);
+  EXPECT_EQ(frames, 0) << "nothing is refused any more";
+}
+
+TEST_F(ExpressionsTest, ExpressionsOfAnEarlierConnectionDoNotKeepNewOnesOut) {
+  b.set_limit(1);
+  b.addresses.set("c and d", {{1, 3}});
+  a.addresses.use({"a and b"});
+  connect();
+  disconnect();
+  a.addresses.use({"c and d"});
+  settle();
+  connect();
+  retry_after(0);
+  EXPECT_EQ(a.known("c and d"), "1=3");
 }
 
 // One router may have a thousand peers, and an expression the agents of many tenants.
