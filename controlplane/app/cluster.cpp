@@ -163,6 +163,23 @@ void add_tenant_settings(const config::Tenant& tenant, SettingsWriter& writer) {
   }
 }
 
+// An entry for a tenant counts only if it differs from the one for all tenants.
+void add_circuit_breakers(const std::vector<config::Capability>& entries, SettingsWriter& writer) {
+  std::map<std::string, std::map<std::uint16_t, bool>> addresses;
+  for (const config::Capability& entry : entries) {
+    const auto tenant = static_cast<std::uint16_t>(entry.tenant.value_or(AddressUse::kAllTenants));
+    if (const auto address = Expression::parse(entry.address))
+      addresses[address->text()][tenant] = entry.circuit_breaker;
+  }
+  for (auto& [address, tenants] : addresses) {
+    const bool is_on_for_all = tenants[AddressUse::kAllTenants];
+    for (const auto& [tenant, is_on] : tenants) {
+      if (tenant == AddressUse::kAllTenants ? is_on : is_on != is_on_for_all)
+        writer.add(SettingItem::BREAKER, tenant, address, is_on ? "true" : "false");
+    }
+  }
+}
+
 }  // namespace
 
 replication::Settings settings_to_compare(const config::Config& config, const AddressBook& book,
@@ -197,6 +214,7 @@ replication::Settings settings_to_compare(const config::Config& config, const Ad
     by_id[tenant.id] = &tenant;
   for (const auto& [id, tenant] : by_id)
     add_tenant_settings(*tenant, writer);
+  add_circuit_breakers(config.capabilities, writer);
   return writer.finish(release);
 }
 

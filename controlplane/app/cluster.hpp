@@ -28,7 +28,7 @@ membership::Profile profile_of(const config::Cluster& cluster);
 // joins none. Call this before the member starts.
 std::size_t expected_routers(const config::Config& config);
 
-// Returns the content rules and the policies of capabilities that are in effect.
+// Returns the settings in effect that `sluice cluster check` compares between routers.
 replication::Settings settings_to_compare(const config::Config& config, const AddressBook& book,
                                           const std::string& release);
 

@@ -92,13 +92,18 @@ std::string text_of(const SettingItem* here, const SettingItem* there) {
   const char* how = there == nullptr  ? "is missing on that router"
                     : here == nullptr ? "is missing on this router"
                                       : "is different on that router";
+  const std::string tenant = item.tenant() == 0 ? "" : fmt::format(" for tenant {}", item.tenant());
   switch (item.kind()) {
     case SettingItem::POLICY:
       return fmt::format(
           "the policy of '{}'{} is {} on that router and {} on this one, so they choose members "
           "differently; use the same `capabilities:` or `sluice capability add` on all routers",
-          item.name(), item.tenant() == 0 ? "" : fmt::format(" for tenant {}", item.tenant()),
-          policy(there), policy(here));
+          item.name(), tenant, policy(there), policy(here));
+    case SettingItem::BREAKER:
+      return fmt::format(
+          "the setting 'circuit-breaker' of '{}'{} is {} on that router and {} on this one, and "
+          "each router ejects only its own replicas; use the same `capabilities:` on all routers",
+          item.name(), tenant, policy(there), policy(here));
     case SettingItem::RULE:
       return fmt::format("the content rule '{}' of tenant {} {}; give all routers the same rules",
                          item.name(), item.tenant(), how);
@@ -125,6 +130,7 @@ std::string text_of(const SettingItem* here, const SettingItem* there) {
 struct SettingDifferences {
   std::vector<std::string> faults;
   std::vector<std::string> limits;  // Routers of different sizes may have different limits.
+  std::vector<std::string> breakers;
 };
 
 SettingDifferences differences_of(const Settings& here, const Settings& there) {
@@ -144,8 +150,10 @@ SettingDifferences differences_of(const Settings& here, const Settings& there) {
     if (std::get<0>(key) == SettingItem::ORDER && rules_differ) continue;
     rules_differ = rules_differ || std::get<0>(key) == SettingItem::RULE;
     if (std::get<0>(key) > SettingItem::REST && !there.has_tenants()) continue;
-    (std::get<0>(key) == SettingItem::LIMIT ? texts.limits : texts.faults)
-        .push_back(text_of(ours, theirs));
+    auto& list = std::get<0>(key) == SettingItem::LIMIT     ? texts.limits
+                 : std::get<0>(key) == SettingItem::BREAKER ? texts.breakers
+                                                            : texts.faults;
+    list.push_back(text_of(ours, theirs));
   }
   return texts;
 }
@@ -347,11 +355,15 @@ void Audit::check_settings(const FleetRouterStatus& status, const Settings* own)
                                  name, status.settings->release(), own->release()));
   }
   if (status.settings->sum() == own->sum()) return;
-  const auto [texts, limits] = differences_of(*own, *status.settings);
-  for (std::size_t i = 0; i < std::min(limits.size(), kMostListed); ++i)
-    notes_.push_back(name + ": " + limits[i]);
-  if (limits.size() > kMostListed)
-    notes_.push_back(fmt::format("{}: {} more limits differ", name, limits.size() - kMostListed));
+  const auto note = [&](const std::vector<std::string>& all, std::string_view what) {
+    for (std::size_t i = 0; i < std::min(all.size(), kMostListed); ++i)
+      notes_.push_back(name + ": " + all[i]);
+    if (all.size() > kMostListed)
+      notes_.push_back(fmt::format("{}: {} more {} differ", name, all.size() - kMostListed, what));
+  };
+  const auto [texts, limits, breakers] = differences_of(*own, *status.settings);
+  note(limits, "limits");
+  note(breakers, "circuit breakers");
   for (std::size_t i = 0; i < std::min(texts.size(), kMostListed); ++i)
     add(FindingKind::kSettings, status, texts[i]);
   if (texts.size() > kMostListed) {

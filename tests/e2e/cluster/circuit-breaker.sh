@@ -75,4 +75,9 @@ done
 sed -i 's/circuit-breaker: true/circuit-breaker: false/' r.yaml
 ask config reload >out
 becomes "a reload without the setting ends the ejection" '' ejected r broken
+sed -i '/address: sound/d' r2.yaml
+ask_of r2 config reload >out
+passes_with_note() { ask_of r1 cluster check >out && grep -q "$1" out; }
+check "the cluster check notes a router without the setting, and passes" \
+  wait_for passes_with_note "r2: the setting 'circuit-breaker' of 'sound' is the default"
 finish
