@@ -193,6 +193,23 @@ TEST_F(Breaker, CallersOfAnotherTenantHaveNoSay) {
   EXPECT_EQ(most_out_, 0U);
 }
 
+// The routers survey the reports of this tenant, because it has guarded replicas of its own.
+TEST_P(BreakerLayout, AnotherTenantWithTheSameCapabilityHasNoSay) {
+  caller_tenant_ = 5;
+  for (const std::uint32_t place : {0U, 1U, 2U}) {
+    for (const std::string name : {"x/y/first/", "x/y/second/"})
+      routers_.at(place).join(name + std::to_string(place), {"work"}, caller_tenant_);
+  }
+  set("2", kBroken);
+  pass(30);
+  const auto agenda = routers_.at(GetParam()[2]).breaker().agenda();
+  EXPECT_TRUE(agenda.guarded.contains({id_of_name("work"), caller_tenant_}));
+  EXPECT_EQ(most_out_, 0U);
+  EXPECT_EQ(routers_.at(GetParam()[2]).breaker().count(), 0U);
+  caller_tenant_ = kTenant;
+  EXPECT_LT(until("01"), 15) << "the same reports count if they come from the replica's tenant";
+}
+
 TEST_F(Breaker, KeepsTheLastReplica) {
   start({0});
   set("0", kBroken);

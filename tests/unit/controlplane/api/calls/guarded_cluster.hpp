@@ -44,6 +44,7 @@ class Router : public MemberGroupsTest {
   void TestBody() override {}
   using MemberGroupsTest::at;
   using MemberGroupsTest::book;
+  using MemberGroupsTest::join;
   using MemberGroupsTest::program_;
   using MemberGroupsTest::quit;
 
