@@ -44,6 +44,7 @@ constexpr double kRoutePlace = 2 * 58;
 constexpr double kAdjacency = 64 + 16;
 constexpr double kGroup = 192 + 16;
 constexpr double kGroupMember = 24;
+constexpr double kReplica = 25 + 32 + 56;           // action, load and id; slot; entry of the index
 constexpr double kMbuf = 2176 + 256;                // for an MTU of at most 2018
 constexpr double kRingsAndDpdk = 44.0 * (1 << 20);  // including the rings of 16 workers
 constexpr std::uint64_t kHugePageBytes = std::uint64_t{2} << 20;
@@ -52,6 +53,8 @@ constexpr std::uint64_t kLeastDelta = 100'000;
 constexpr std::uint64_t kLeastRoutes = 1024;
 constexpr std::uint64_t kLeastGroups = 16;
 constexpr std::uint64_t kLeastAdjacencies = 64;
+constexpr std::uint64_t kUsualMembers = 131'072;  // the default of dataplane.members
+constexpr std::uint64_t kRoutesOfGroup = 2;       // for messages from agents and from routers
 // The largest values that the configuration allows.
 constexpr std::uint64_t kMostAgents = std::uint64_t{1} << 30;
 constexpr std::uint64_t kMostIndex = std::uint64_t{1} << 20;  // for adjacencies and groups
@@ -113,6 +116,12 @@ std::uint64_t with_margin(std::uint64_t number) {
   return number + number / 16;
 }
 
+// `sluice status` warns of a table that is 80 % full. The number then takes 75 %, and stays below
+// 80 % even with_margin().
+std::uint64_t with_headroom(std::uint64_t number) {
+  return number + number / 3;
+}
+
 double base_bytes(const FleetSize& fleet) {
   return static_cast<double>(fleet.agents) * (kCompactRecord * kSlotsPerKey + kPilotsPerKey);
 }
@@ -120,6 +129,11 @@ double base_bytes(const FleetSize& fleet) {
 double memberships(const FleetSize& fleet) {
   return fleet.capabilities == 0 ? 0
                                  : static_cast<double>(fleet.agents) * fleet.capabilities_per_agent;
+}
+
+// Returns how many agents serve a capability.
+std::uint64_t replicas(const FleetSize& fleet) {
+  return std::min(fleet.agents, static_cast<std::uint64_t>(memberships(fleet)));
 }
 
 // Returns the part of dataplane.memory-mb that packet buffers, routes, adjacencies and DPDK need.
@@ -193,28 +207,32 @@ RouterSizes router_sizes(const FleetSize& fleet) {
   RouterSizes sizes;
   auto& beyond = sizes.beyond;
   // Leaves room for some more agents, even in a small fleet.
-  sizes.agents = std::min(with_margin(fleet.agents) + kLeastRoutes, kMostAgents);
+  sizes.agents = std::min(with_headroom(fleet.agents) + kLeastRoutes, kMostAgents);
   at_most(fleet.agents, kMostAgents, "agents", beyond);
-  sizes.groups = std::min(with_margin(fleet.capabilities) + kLeastGroups, kMostIndex);
+  sizes.groups = std::min(with_headroom(fleet.capabilities) + kLeastGroups, kMostIndex);
   at_most(fleet.capabilities, kMostIndex, "different capabilities", beyond);
   const std::uint64_t hosts = fleet.hosts != 0 ? fleet.hosts : std::min(fleet.agents, kMostIndex);
-  sizes.adjacencies = std::min(with_margin(hosts) + kLeastAdjacencies, kMostIndex);
+  sizes.adjacencies = std::min(with_headroom(hosts) + kLeastAdjacencies, kMostIndex);
   at_most(hosts, kMostIndex, "hosts", beyond);
+  sizes.members =
+      std::clamp<std::uint64_t>(with_headroom(replicas(fleet)), kUsualMembers, kMaxMembers - 1);
 
   // Half of the table is for changes while a route image is built. Capabilities and the router
   // itself are never in a route image. A thirty-second part of the table is reserved for routes
   // that must not be refused.
-  const std::uint64_t others = sizes.groups + 1;
+  const std::uint64_t others = kRoutesOfGroup * sizes.groups + 1;
   const std::uint64_t delta =
       fleet.delta_routes != 0 ? fleet.delta_routes : std::max(kLeastDelta, fleet.agents / 10);
   const std::uint64_t in_table = fleet.base ? std::min(sizes.agents, 2 * delta) : sizes.agents;
   const std::uint64_t wanted = (with_margin(in_table + others) + kLeastRoutes) / 1024 * 1024;
   sizes.routes = std::min(wanted, kMaxRoutes);
-  if (!fleet.base && wanted > kMaxRoutes) {
+  const std::uint64_t needed =
+      with_margin(with_margin(fleet.agents) + kRoutesOfGroup * fleet.capabilities);
+  if (!fleet.base && needed > kMaxRoutes) {
     beyond.push_back(
         fmt::format("the limit is {} routes without base segments, but this fleet needs {} "
                     "including the margin",
-                    kMaxRoutes, wanted));
+                    kMaxRoutes, needed));
   }
   if (fleet.base) sizes.base_delta_max = std::min(delta, (sizes.routes - others) / 2);
 
@@ -225,7 +243,8 @@ RouterSizes router_sizes(const FleetSize& fleet) {
   sizes.huge_pages = (sizes.memory_mb << 20) / kHugePageBytes + 2 * base_pages;
   plan_leases(sizes);
   sizes.mbufs_least = mbufs_least(fleet);
-  sizes.neighbors_kept = std::max(kNeighborsKept, sizes.adjacencies);
+  sizes.neighbors_kept =
+      std::clamp(with_margin(hosts) + kLeastAdjacencies, kNeighborsKept, kMostIndex);
   sizes.neighbors_most = std::max(kNeighborsMost, 2 * sizes.neighbors_kept);
   return sizes;
 }
@@ -257,6 +276,7 @@ void add_dataplane(const FleetSize& fleet, const auto& add) {
       std::min(memberships(fleet), static_cast<double>(fleet.capabilities * kMembersOfGroup));
   put("groups", static_cast<double>(sizes.groups) * kGroup + members * kGroupMember,
       "capabilities, and up to 64 members of each; larger ones need more");
+  put("replicas", static_cast<double>(replicas(fleet)) * kReplica, "agents with a capability");
   if (fleet.base) {
     put("base segments", 2 * base_bytes(fleet),
         "12-byte records and hash function of the current base segment and of the next one");

@@ -44,9 +44,9 @@ struct FleetSize {
   std::uint64_t workers = 1;
 };
 
-// Limits of a router for a fleet, with margins. There is room for a sixteenth more agents, hosts
-// and capabilities than the fleet has, because the router keeps those that left until their leases
-// end.
+// Limits of a router for a fleet, with margins. There is room for a third more agents, hosts and
+// capabilities than the fleet has, because the router keeps those that left until their leases end,
+// and warns of a table that is 80 % full.
 struct RouterSizes {
   std::uint64_t agents = 0;  // max number of agents, including those that left
   std::uint64_t routes = 0;  // size of the dataplane's route table
@@ -54,6 +54,7 @@ struct RouterSizes {
   std::uint64_t base_delta_max = 0;
   std::uint64_t adjacencies = 0;
   std::uint64_t groups = 0;
+  std::uint64_t members = 0;
   std::uint64_t memory_mb = 0;   // memory of the dataplane, without route images
   std::uint64_t huge_pages = 0;  // number of huge pages of 2 MiB, including route images
   std::uint64_t punts_per_second = 0;

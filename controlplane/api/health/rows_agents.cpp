@@ -17,7 +17,7 @@ using quantities::counted;
 using quantities::percent_text;
 using quantities::with_commas;
 
-constexpr std::uint64_t kNearAgentLimitPercent = 95;  // `sluice store estimate` plans with 94 %.
+constexpr std::uint64_t kNearAgentLimitPercent = 95;
 constexpr std::string_view kMoreAgents =
     "raise store.agents; `sluice store estimate` shows the memory and disk space that this needs";
 

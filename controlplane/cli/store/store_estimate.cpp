@@ -97,13 +97,15 @@ std::vector<Setting> settings_for(const Plan& plan) {
       {"dataplane", "mbufs", plan.fleet.mbufs,
        "as given (--mbufs), or the default; does not depend on the fleet"},
       {"dataplane", "routes", sizes.routes,
-       plan.fleet.base ? "twice store.base-delta-max, plus capabilities, plus a reserve of 1/16"
-                       : "agents and capabilities, plus a reserve of 1/16"},
+       plan.fleet.base ? "twice store.base-delta-max, two per group, and a reserve of 1/16"
+                       : "store.agents, two per group, and a reserve of 1/16"},
       {"dataplane", "adjacencies", sizes.adjacencies,
        plan.fleet.hosts != 0
-           ? "one per host, plus a reserve of 1/16"
+           ? "one per host, plus a reserve of 1/3"
            : "one per agent, up to the maximum; give --hosts if agents share hosts"},
-      {"dataplane", "groups", sizes.groups, "one per capability, plus a reserve of 1/16"},
+      {"dataplane", "groups", sizes.groups, "one per capability, plus a reserve of 1/3"},
+      {"dataplane", "members", sizes.members,
+       "one per agent with a capability, plus a reserve of 1/3; at least the default"},
       {"limits", "punts-per-second", sizes.punts_per_second,
        "the default for this many agents: registrations and other requests"},
       {"limits", "heartbeats-per-second", sizes.heartbeats_per_second,
@@ -116,7 +118,7 @@ std::vector<Setting> settings_for(const Plan& plan) {
        "the default, or min-s if that is longer"},
       {"store", "lanes", std::uint64_t{plan.fleet.lanes}, "as given (--lanes), or the default"},
       {"store", "agents", sizes.agents,
-       "agents, plus 1/16 for agents that have left but whose leases have not expired"},
+       "agents, plus a reserve of 1/3, because `sluice status` warns at 80 % of a limit"},
       {"store", "base", plan.fleet.base, plan.fleet.base ? "the default" : "as given (--no-base)"},
   };
   if (plan.fleet.base) {

@@ -428,7 +428,7 @@ TEST(DoctorOfLoad, SaysHowNearTheLimitsAre) {
   load.set_requests(79);
   status.mutable_registry()->set_agents(799);
   EXPECT_TRUE(problems_of(status).empty());
-  status.mutable_registry()->set_agents(941);  // as `sluice store estimate` plans it
+  status.mutable_registry()->set_agents(941);
   EXPECT_EQ(problems_of(status).at(0).name, "near_capacity");
   EXPECT_FALSE(is_wrong(problems_of(status)));
   status.mutable_registry()->set_agents(960);

@@ -19,6 +19,7 @@
 #include "config/os/check_run.hpp"
 #include "config/os/read_file.hpp"
 #include "controlplane/api/metrics/metrics.hpp"
+#include "controlplane/store/estimator.hpp"
 #include "tests/support/generated_text.hpp"
 #include "tests/support/source_tree.hpp"
 #include "tests/unit/controlplane/api/health/alert_rules.hpp"
@@ -62,6 +63,36 @@ TEST(Problems, EachComesAndGoesWithinTenSeconds) {
     router.heal();
     router.pass(kSeconds);
     EXPECT_EQ(names_of(find_problems(router.facts)), "");
+  }
+}
+
+TEST(Problems, ARouterThatIsSizedByTheEstimateHasNone) {
+  // A sixteenth more than the fleet has left, but is kept until its leases expire.
+  const auto kept = [](std::uint64_t number) { return number + (number / 16); };
+  for (const std::uint64_t agents : {100U, 200'000U, 10'000'000U}) {
+    for (const std::uint64_t capabilities : {10U, 200'000U}) {
+      for (const bool base : {true, false}) {
+        const std::uint64_t hosts = agents / 20;
+        const auto sizes = controlplane::store::router_sizes(
+            {.agents = agents, .capabilities = capabilities, .base = base, .hosts = hosts});
+        ToyRouter router;
+        router.pass(60);
+        auto& registry = *router.facts.status.mutable_registry();
+        registry.set_agents(kept(agents));
+        registry.set_agents_limit(sizes.agents);
+        auto& tables = *router.dataplane().mutable_tables();
+        const std::uint64_t in_table = base ? std::min(agents, sizes.base_delta_max) : agents;
+        tables.set_routes(kept(in_table + (2 * capabilities)));
+        tables.set_routes_capacity(sizes.routes);
+        tables.set_adjacencies(kept(hosts));
+        tables.set_adjacencies_capacity(sizes.adjacencies);
+        tables.set_groups(kept(capabilities));
+        tables.set_groups_capacity(sizes.groups);
+        router.facts.members = {"members", kept(agents), sizes.members};
+        EXPECT_EQ(names_of(find_problems(router.facts)), "")
+            << agents << " " << capabilities << " " << base;
+      }
+    }
   }
 }
 
