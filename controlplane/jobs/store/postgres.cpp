@@ -90,20 +90,21 @@ class Postgres final : public Sql {
 
   // The statements before a sync point form one transaction, which takes one round trip.
   Result<std::vector<Table>> run(std::span<const Statement> statements, Mode mode) override {
-    // Both kinds restore an empty search path, which pg_restore leaves on a pooler's connection.
+    // Both kinds restore a search path that has no schema for tables. pg_restore and postgres_fdw
+    // leave such a path on a pooler's connection.
     // The server's default must not weaken durability, and a lock must not pile up connections.
     // The tables grow faster than their statistics, so the planner must always use the indexes.
     const Statement settings{
         "SELECT set_config('lock_timeout', '4s', true), CASE WHEN "
         "current_setting('synchronous_commit') IN ('off', 'local') "
         "THEN set_config('synchronous_commit', 'on', true) END, "
-        "set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true), CASE "
-        "current_setting('search_path') WHEN '' THEN set_config('search_path', NULL, true) END"};
+        "set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true), CASE WHEN "
+        "current_schemas(false) <@ '{pg_catalog}' THEN set_config('search_path', NULL, true) END"};
     // abort_stale_writers() does not see a read that the daemon has abandoned, so it must time out.
     const Statement read_settings{
         "SELECT set_config('lock_timeout', '4s', true), CASE current_setting('statement_timeout') "
-        "WHEN '0' THEN set_config('statement_timeout', '30s', true) END, CASE "
-        "current_setting('search_path') WHEN '' THEN set_config('search_path', NULL, true) END"};
+        "WHEN '0' THEN set_config('statement_timeout', '30s', true) END, CASE WHEN "
+        "current_schemas(false) <@ '{pg_catalog}' THEN set_config('search_path', NULL, true) END"};
     const std::vector<Bulk> bulks = bulks_of(statements);
     bool is_sent = send({mode == kRead ? &read_settings : &settings, 1});
     for (const Bulk bulk : bulks)

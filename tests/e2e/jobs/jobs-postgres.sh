@@ -103,6 +103,12 @@ check "pg_restore has changed the pooled connection" \
 start_jobs j
 is "jobs work on that connection" "$(result_of "$(job submit @work --data 'echo dumped')")" dumped
 stop j
+for path in pg_catalog "''"; do # postgres_fdw leaves the first one.
+  "$postgres_bin/psql" -Xq "$(<"$work/database")" -c "SET search_path = $path"
+  start_jobs j
+  is "and after SET search_path = $path" "$(result_of "$(job submit @work --data 'echo found')")" found
+  stop j
+done
 for port in 5432 6432; do
   check "the unit tests pass at port $port" env "SLUICE_TEST_POSTGRES=postgresql://jobs@127.0.0.1:$port/jobs" \
     "$build/tests/unit/controlplane/jobs/jobs_test" --gtest_brief=1
