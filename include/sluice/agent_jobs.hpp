@@ -88,6 +88,13 @@ class Job {
     if (sluice_job_payload(agent_, id_.c_str(), &stored, &error) != 0) throw Error(error);
     return Message(stored);
   }
+  // Returns the user for whom the job was submitted, as SERVICE/NAME.
+  std::optional<std::string> user() const {
+    sluice_error error;
+    char text[256];
+    if (sluice_job_user(agent_, id_.c_str(), text, &error) != 0) throw Error(error);
+    return text[0] != '\0' ? std::optional<std::string>(text) : std::nullopt;
+  }
   JobStatus status() const { return ask(sluice_job_status); }
   // A job that has ended stays as it is.
   JobStatus cancel() const { return ask(sluice_job_cancel); }

@@ -8,6 +8,7 @@
 #include "sdk/core/abi.hpp"
 #include "sdk/core/abi_testing.hpp"
 #include "sdk/core/jobs/client.hpp"
+#include "sluice/agent/users.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -193,6 +194,18 @@ int sluice_job_payload(sluice_agent* agent, const char* id, sluice_message** pay
     auto reply = job_client::perform(agent, {.op = "payload", .fields = {{"id", id}}});
     if (!reply) return tell(error, reply.error());
     *payload = without_line(*reply, JobStatus::of(reply->fields));
+    return 0;
+  });
+}
+
+int sluice_job_user(sluice_agent* agent, const char* id, char user[256], sluice_error* error) {
+  return guarded(error, kFailed, [&] {
+    if (user != nullptr) user[0] = '\0';
+    if (id == nullptr || user == nullptr)
+      return tell(error, SLUICE_INVALID, "the job's id or the buffer for the user is null");
+    const auto reply = job_client::perform(agent, {.op = "status", .fields = {{"id", id}}});
+    if (!reply) return tell(error, reply.error());
+    user[JobStatus::of(reply->fields).user.copy(user, agent::kMaxUserBytes)] = '\0';
     return 0;
   });
 }

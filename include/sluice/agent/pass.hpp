@@ -43,6 +43,7 @@ inline constexpr std::uint32_t kLongestPassWarningS = 14 * 86'400;
 // A reader may ignore unknown claims whose field numbers are in this range (see agent.proto).
 inline constexpr std::uint32_t kFirstOptionalClaim = 1024;
 inline constexpr std::uint32_t kLastOptionalClaim = 2047;
+inline constexpr std::uint32_t kActForClaim = 1024;
 
 // Holds the decoded message Claims of agent.proto.
 struct PassClaims {
@@ -67,6 +68,8 @@ struct PassClaims {
   bool users = false;   // The instances are signed-in users, named by user_instance().
   // The holder may call these MCP tools, given as SERVER/TOOL.
   std::vector<std::string> tools = {};
+  // The holder may name the users of these services in its calls (see sluice/agent/users.hpp).
+  std::vector<std::string> act_for = {};
 
   friend bool operator==(const PassClaims&, const PassClaims&) = default;
 };
@@ -214,19 +217,19 @@ inline Status check_tool_pattern(std::string_view pattern) {
       std::string(pattern) + "'");
 }
 
+inline Status check_service(std::string_view service) {
+  if (service.size() > kMaxServiceBytes) {
+    return detail::bad_pass("the name of a service can have at most 200 bytes");
+  }
+  return sluice::detail::check_segments(service, 3, 3, "service (organisation/namespace/service)");
+}
+
 // Fails unless a router could accept these claims. The errors repeat the claims, so they are for
 // whoever makes a pass.
 inline Status check_claims(const PassClaims& claims) {
   using detail::bad_pass;
   if (claims.tenant == 0) return bad_pass("a pass needs a tenant number of 1 or higher");
-  if (claims.service.size() > kMaxServiceBytes) {
-    return bad_pass("the name of a service can have at most 200 bytes");
-  }
-  if (auto ok = sluice::detail::check_segments(claims.service, 3, 3,
-                                               "service (organisation/namespace/service)");
-      !ok) {
-    return ok;
-  }
+  if (auto ok = check_service(claims.service); !ok) return ok;
   if (claims.id == 0) return bad_pass("a pass needs an id");
   if (claims.expires_s <= claims.issued_s) return bad_pass("a pass must expire after it is issued");
   if (claims.weight == 0 || claims.weight > kMaxPassWeight) {
@@ -242,6 +245,10 @@ inline Status check_claims(const PassClaims& claims) {
   }
   for (const std::string& pattern : claims.tools)
     if (auto ok = check_tool_pattern(pattern); !ok) return ok;
+  if (claims.users && !claims.act_for.empty())
+    return bad_pass("--users and --act-for cannot be combined: a user cannot act for other users");
+  for (const std::string& service : claims.act_for)
+    if (auto ok = check_service(service); !ok) return fail(ok.error(), "--act-for");
   return {};
 }
 
@@ -263,6 +270,8 @@ inline std::string write_claims(const PassClaims& claims) {
   writer.number(10, claims.key).number(11, claims.sealed ? 1 : 0).number(12, claims.users ? 1 : 0);
   for (const std::string& tool : claims.tools)
     writer.bytes(13, tool);
+  for (const std::string& service : claims.act_for)
+    writer.bytes(kActForClaim, service);
   return writer.take();
 }
 
@@ -315,6 +324,9 @@ inline Result<PassClaims> read_claims(std::string_view bytes) {
         break;
       case 13:
         claims.tools.emplace_back(field->bytes);
+        break;
+      case kActForClaim:  // The claim is optional, so an entry of another form is ignored.
+        if (check_service(field->bytes)) claims.act_for.emplace_back(field->bytes);
         break;
       default:
         if (field->number < kFirstOptionalClaim || field->number > kLastOptionalClaim)

@@ -121,6 +121,8 @@ JobStatus JobStatus::of(const jobs::Fields& fields, std::string_view history) {
   status.id = field(fields, "id");
   status.to = field(fields, "to");
   status.service = field(fields, "service");
+  status.user = field(fields, "user");
+  status.metadata = field(fields, "metadata");
   status.state = field(fields, "state");
   status.attempt = number_in<std::uint32_t>(field(fields, "attempt"));
   status.due_ms = ms_in(field(fields, "due"));

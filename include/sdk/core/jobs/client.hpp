@@ -35,6 +35,8 @@ struct JobStatus {
   // The job's destination, and the service that has submitted it.
   std::string to;
   std::string service;
+  // The user for whom the job was submitted, as SERVICE/NAME, or empty.
+  std::string user;
   // One of "waiting", "running", "done", "failed" and "cancelled".
   std::string state;
   // The number of attempts that count, including a running one.
@@ -59,7 +61,9 @@ struct JobStatus {
   std::string obstacle;  // This says why the job waits.
   std::optional<bool> is_revoked;
   bool has_expired_pass = false;  // Routers no longer know whether such a pass was revoked.
+  // Only `status` returns these two. The metadata is encoded as W3C Baggage.
   std::vector<AttemptStatus> history;
+  std::string metadata;
 
   // Reads the fields of a reply. Missing or malformed fields keep their defaults. `history` is the
   // body of a reply to `status`.
@@ -148,8 +152,8 @@ class Operation {
   bool may_have_arrived_ = false;
 };
 
-// Blocks until the operation has ended. `base` may set the calls' parent and trace context. When
-// `result` times out, the reply is the status of the open job.
+// Blocks until the operation has ended. `base` may set the calls' parent, trace context, metadata
+// and user. When `result` times out, the reply is the status of the open job.
 std::expected<Reply, agentlib::Failure> perform(sluice_agent* agent, const Request& request,
                                                 const sluice_call& base = {});
 
