@@ -71,6 +71,10 @@ class Bridge:
         self._knows_probe = self._knows_ping = True
 
     async def run(self) -> None:
+        if self._description.has_one_session:
+            log.warning("mcp/%s serves one caller at a time, because a stdio server has only one session; other "
+                        "callers are rejected until it has been idle for %d s (--session-idle), and the server is then "
+                        "restarted", self._description.name, self._description.session_idle_s)
         pause_s = FIRST_PAUSE_S
         while not self.stopped.is_set():
             began, served, is_refused = time.monotonic(), self._served, False
@@ -260,13 +264,17 @@ class Bridge:
                 self._served += 1
                 self._problem, self.version = "", server.version
                 self._enter("serving")
-            await first_of(agent.run(), asyncio.shield(watching), self.stopped.wait())
+            await first_of(agent.run(), asyncio.shield(watching), self.stopped.wait(),
+                           server.sessions.needs_restart.wait())
             if watching.done():
                 self._knows_ping &= not server.own.watch.has_ended_at_first_request
                 self._note_end(f"the server has failed: {watching.result()}")
             else:
                 self._enter("stopping")
                 await first_of(self._finish(agent, server), self.hurry.wait())
+                if server.sessions.needs_restart.is_set() and not self.stopped.is_set():
+                    log.info("mcp/%s restarts its server, because the session is idle", self._description.name)
+                    self._enter("starting")
         finally:
             watching.cancel()
 

@@ -37,5 +37,10 @@ class Description:
     def hides_tools(self) -> bool:
         return self.tools is not None or bool(self.without_tools)
 
+    @property
+    def has_one_session(self) -> bool:
+        """Whether callers must not share a session, although the server's process has only one."""
+        return self.sessions == "caller" and bool(self.command)
+
     def __repr__(self) -> str:
         return f"Description({self.name!r})"

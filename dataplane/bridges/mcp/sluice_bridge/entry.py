@@ -97,7 +97,7 @@ class EntryReader:
         tools = self._names(self._one_of(TOOLS))
         common = Description(self._entry.name, tools=None if tools is None or "*" in tools else tools,
                              without_tools=self._names(self._one_of(WITHOUT_TOOLS)) or frozenset(),
-                             callers=self._callers(), sessions=self._sessions(has_command))
+                             callers=self._callers(), sessions=self._sessions())
         if has_command:
             return self._with_command(common, of_file)
         return self._with_url(dataclasses.replace(common, transport=transport), url)
@@ -115,7 +115,7 @@ class EntryReader:
             raise self._invalid("callers", '"callers" must be a list of one or more services, such as '
                                            '["acme/prod/web", "acme/tools/*"]') from None
 
-    def _sessions(self, has_command: bool) -> str | None:
+    def _sessions(self) -> str | None:
         """A mistake here would let callers see each other's state, so it is an error too."""
         for key, value in self._members.items():
             if key != "sessions" and asks_for_sessions(key, value):
@@ -124,9 +124,6 @@ class EntryReader:
             return None
         if (sessions := str(self._members["sessions"]).strip().lower()) not in SESSIONS:
             raise self._invalid("sessions", '"sessions" must be "caller" or "shared"')
-        if sessions == "caller" and has_command:
-            raise self._invalid("sessions", '"sessions": "caller" needs "url"; a stdio server has one session, and can '
-                                            'tell its callers apart by _meta["sluice/caller"]')
         return sessions
 
     def _env_file(self) -> dict[str, str]:

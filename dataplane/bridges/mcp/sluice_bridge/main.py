@@ -91,9 +91,10 @@ def kinds(text: str) -> frozenset[str]:
 
 def add_session_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--sessions", choices=SESSIONS,
-                        help="caller: give each service and each signed-in user its own session with the server at "
-                             "URL, and deny plaintext calls; shared: use one session for all (the default, which "
-                             'warns); with --config: for the servers that have a URL and no "sessions"')
+                        help="caller: give each service and each signed-in user its own session, and deny "
+                             "plaintext calls; a stdio server then serves one caller at a time; shared: use one "
+                             "session for all (the default, which warns); with --config: for the servers that have a "
+                             'URL and no "sessions"')
     parser.add_argument("--session-idle", metavar="SECONDS", type=seconds,
                         help="delete a caller's session after this long without calls "
                              f"(default: {Description.session_idle_s})")
@@ -105,9 +106,8 @@ def add_session_options(parser: argparse.ArgumentParser) -> None:
 def check_session_options(parser: argparse.ArgumentParser, options: argparse.Namespace) -> None:
     if options.sessions and options.list:
         parser.error("--sessions requires --mcp or --config")
-    if options.sessions == "caller" and options.command:
-        parser.error("--sessions caller applies only to a server with a URL; a stdio server has one session, and can "
-                     'tell its callers apart by _meta["sluice/caller"]')
+    if options.max_sessions and options.command:
+        parser.error("--max-sessions applies only to a server with a URL; a stdio server has one session")
     if (options.session_idle or options.max_sessions) and options.sessions != "caller" and not options.config:
         parser.error("--session-idle and --max-sessions require --sessions caller or --config")
 

@@ -80,7 +80,7 @@ def check(path: str) -> int:
     for entry in entries:
         way = "disabled" if not entry.description else "by stdio" if entry.description.command else "by HTTP"
         if entry.description and entry.description.sessions == "caller":
-            way += ", with a session for each caller"
+            way += ", for one caller at a time" if entry.description.command else ", with a session for each caller"
         problem = entry.error or entry.obstacle
         for text in (f"error: {problem}" if problem else way, *(f"warning: {text}" for text in entry.warnings)):
             print(logs.plain(f"mcp/{entry.name}: {text}"))

@@ -1,6 +1,7 @@
 """Chooses the session for each request. By default, all callers share the bridge's own session. With `--sessions
 caller`, each principal gets one at its first call, and keeps it until it is idle or broken. A session is never evicted
-for another caller, and nothing that waits for one session holds up the others."""
+for another caller, and nothing that waits for one session holds up the others. A stdio server has only the bridge's own
+session, so its limit is one: the first principal takes that session over, and only a restart deletes it."""
 
 import asyncio
 import contextlib
@@ -47,15 +48,17 @@ def allow_more_files() -> None:
 
 class Sessions:
     """`on_sharing` is called when a second principal uses a session that the server has issued, unless the description
-    asks for a shared one."""
+    asks for a shared one. `needs_restart` is set when the bridge's own session has expired in a caller's hands."""
 
     def __init__(self, own: Session, description: Description, on_sharing: Callable[[], None]) -> None:
         self._own, self._description, self._on_sharing = own, description, on_sharing
+        self.needs_restart = asyncio.Event()
+        self._guests = 0  # open requests in the bridge's own session, of callers that hold none
         self._held: dict[Principal | None, Held] = {}
         self._closing: set[asyncio.Task[None]] = set()
         self._first_user: Origin | None = None  # of the shared session
         own.link.end.add_done_callback(self._give_up)
-        if description.sessions == "caller":
+        if description.sessions == "caller" and description.url:
             allow_more_files()
 
     @property
@@ -70,7 +73,11 @@ class Sessions:
             self._check_sharing(origin)
         held = self._held_for(origin, may_open) if self._description.sessions == "caller" else None
         if held is None:
-            yield self._own
+            self._guests += 1
+            try:
+                yield self._own
+            finally:
+                self._guests -= 1
             return
         held.requests += 1
         held.calls += is_call
@@ -123,11 +130,15 @@ class Sessions:
         if held and held.has_ended:
             self._delete(held)
             held = None
-        if not may_open:
+        if self._description.has_one_session and self._held:  # Even a list would show the holder's state.
+            if held is None:
+                raise NoRoom("a stdio server has only one session, and another caller holds it until it has been idle "
+                             f"for {self._description.session_idle_s} s (--session-idle); try again later")
+        elif not may_open:
             return held if held and held.opening.done() else None
         if held is None:
             return self._add(origin)
-        if held.session.watch.trouble and held.calls >= MOST_STALLED:
+        if may_open and held.session.watch.trouble and held.calls >= MOST_STALLED:
             raise NoRoom(f"{held.calls} calls already wait in this caller's session, and {held.session.watch.trouble}")
         return held
 
@@ -137,7 +148,7 @@ class Sessions:
         if len(self._held) >= self._description.max_sessions:
             raise NoRoom(f"the limit of {self._description.max_sessions} sessions is reached (--max-sessions); try "
                          "again later")
-        session = self._own.another(origin.caller)
+        session = self._own if self._description.has_one_session else self._own.another(origin.caller)
         held = self._held[origin.principal] = Held(origin.principal, session, asyncio.create_task(self._open(session)))
         session.link.end.add_done_callback(lambda _: self._delete(held))
         return held
@@ -145,8 +156,10 @@ class Sessions:
     async def _open(self, session: Session) -> None:
         why = "the bridge has given up"
         try:
-            if self._own.link.version:
-                async with asyncio.timeout(OPEN_S):
+            async with asyncio.timeout(OPEN_S):
+                if session is self._own:
+                    await self._dismiss_guests()
+                elif self._own.link.version:
                     await session.initialize()
             why = ""
         except TimeoutError:
@@ -158,19 +171,33 @@ class Sessions:
                 session.link.give_up(f"no session could be started: {why}")
                 self._own.link.is_doubted = True  # The server may have gone, or have been replaced.
 
+    async def _dismiss_guests(self) -> None:
+        """Ends the subscriptions in the bridge's own session, and waits for its lists."""
+        self._own.leaving.set()
+        while self._guests:
+            await asyncio.sleep(0.01)
+        self._own.leaving.clear()
+
     def _pass_on_signs(self, held: Held) -> None:
         """What any session learns about the server counts for the server's health."""
         own, link = self._own.link, held.session.link
+        if link is own:
+            return
         own.heard += link.heard - held.heard
         held.heard = link.heard
         own.is_doubted |= link.is_doubted
         own.quiet_until = max(own.quiet_until, link.quiet_until)
 
     def _tick(self, held: Held) -> None:
-        held.session.watch.tick()
+        is_own = held.session is self._own
+        if not is_own:
+            held.session.watch.tick()
         held.idle_ticks = 0 if held.calls or held.session.questions.are_pending else held.idle_ticks + 1
         if held.idle_ticks > self._description.session_idle_s:
-            self._delete(held)
+            if is_own:
+                self.needs_restart.set()
+            else:
+                self._delete(held)
 
     def _give_up(self, end: asyncio.Future[str]) -> None:
         for held in self._held.values():
@@ -186,8 +213,7 @@ class Sessions:
         self._closing.add(task)
         task.add_done_callback(self._closing.discard)
 
-    @staticmethod
-    async def _close(held: Held) -> None:
+    async def _close(self, held: Held) -> None:
         """Open lists may finish first. So may the handshake, without which the session's id is unknown."""
         held.session.leaving.set()
         try:
@@ -197,4 +223,5 @@ class Sessions:
                         await asyncio.sleep(0.05)
         finally:
             held.opening.cancel()
-            await held.session.aclose()
+            if held.session is not self._own:
+                await held.session.aclose()

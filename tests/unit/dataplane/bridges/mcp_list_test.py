@@ -60,7 +60,7 @@ class ListTest(unittest.TestCase):
             entry = self.entry(url="http://h", sessions=given)
             self.assertEqual((entry.description.sessions, entry.warnings), (meant, []))
         self.assertEqual(self.entry(command="sh", sessions="shared").description.sessions, "shared")
-        self.assertIn('mcp.json:5: "sessions": "caller" needs "url"', self.entry(command="sh", sessions="caller").error)
+        self.assertTrue(self.entry(command="sh", sessions="caller").description.has_one_session)
         for wrong in ({"sessions": True}, {"sessions": "user"}, {"sessions": ["caller"]}, {"sessions": ""},
                       {"Sessions": "caller"}, {"session": "caller"}, {"sessionMode": "per-caller"}):
             entry = self.entry(url="http://h", **wrong)

@@ -304,6 +304,50 @@ class FailureTest(ShopRig):
         self.assertRegex(await opening, "has not run.*the cause")
 
 
+class StdioTest(ShopRig):
+    async def tell(self, who):
+        return await self.ask("tools/call", name="tell", who=who)
+
+    async def test_the_first_caller_holds_the_only_session_against_calls_and_lists(self):
+        for kind in "old", "new":
+            with mock.patch.object(life.log, "warning") as warning:
+                bridge = await self.start("--mcp", "t", "--sessions", "caller", "--", *STDIO, kind)
+            self.assertEqual(sum("one caller at a time" in call.args[0] for call in warning.call_args_list), 1)
+            self.assertEqual(await self.tools("bob"), ["tell", "end"])
+            told = dict(zip(("ann", "eve"), await asyncio.gather(self.tell("ann"), self.tell("eve"))))
+            holder, other = sorted(told, key=lambda who: "pid" not in told[who])
+            for refusal in told[other], await self.tell(other), await self.ask("tools/list", who=other):
+                self.assertRegex(refusal["message"], "has not run.* only one session.*--session-idle")
+            self.assertEqual(await self.tools(holder), ["tell", "end"])
+            self.assertNotIn(f'"{other}"', "".join((await self.tell(holder))["lines"]))
+            await self.stop(bridge)
+
+    async def test_the_subscriptions_of_others_end_before_the_first_call(self):
+        await self.start("--mcp", "t", "--sessions", "caller", "--", *STDIO, "new")
+        stream = self.stream("subscriptions/listen", who="bob")
+        await anext(stream)
+        methods = [json.loads(line)["method"] for line in (await self.tell("ann"))["lines"]]
+        self.assertIn("notifications/cancelled", methods)
+        self.assertEqual([part.json()["result"]["resultType"] async for part in stream], ["complete"])
+
+    async def test_the_process_is_restarted_for_the_next_caller_but_not_during_a_question(self):
+        bridge = await self.start("--mcp", "t", "--sessions", "caller", *SOON, "--", *STDIO, "old")
+        question = {"name": "question", "who": "ann", "arguments": {"method": "elicitation/create"}}
+        asked = await self.ask("tools/call", CAN_ANSWER, **question)
+        first, link = await self.tell("ann"), bridge._serving[1].own.link
+        heard = link.heard
+        await self.until(lambda: link.heard > heard + 10)  # The probes count the ticks.
+        answered = await self.ask("tools/call", CAN_ANSWER, **question, requestState=asked["requestState"],
+                                  inputResponses=dict.fromkeys(asked["inputRequests"], {"action": "accept"}))
+        self.assertEqual(answered["got"]["result"], {"action": "accept"})
+        await self.until(lambda: bridge.starts == 2 and bridge.state == "serving")
+        await self.is_offered(True)
+        second = await self.tell("bob")
+        self.assertNotEqual(second["pid"], first["pid"])
+        self.assertNotIn('"ann"', "".join(second["lines"]))
+        self.assertEqual(bridge.last_error, "")
+
+
 class OptionTest(ShopRig):
     async def test_a_header_file_that_is_being_written_keeps_no_session_from_starting(self):
         file = self.folder / "headers"
@@ -345,7 +389,7 @@ class OptionTest(ShopRig):
 
 class ArgumentTest(unittest.TestCase):
     def test_wrong_arguments(self):
-        for arguments, text in (("--mcp t --sessions caller -- x", "only to a server with a URL"),
+        for arguments, text in (("--mcp t --sessions caller --max-sessions 2 -- x", "only to a server with a"),
                                 ("--mcp t=http://h --sessions user", "invalid choice"),
                                 ("--mcp t=http://h --max-sessions 5", "require --sessions caller"),
                                 ("--mcp t=http://h --sessions shared --session-idle 60", "require --sessions caller"),
