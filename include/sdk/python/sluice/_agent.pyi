@@ -1,6 +1,6 @@
 """The types of _agent.py. scripts/lint compares them with that module."""
 
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Sequence
 from os import PathLike
 from ssl import SSLContext
 from typing import Any, TypeVar, Union, overload
@@ -8,7 +8,7 @@ from typing import Any, TypeVar, Union, overload
 from ._handlers import Input
 from ._job_protocol import JobStatus
 from ._jobs import Job
-from ._message import Message, Recipients
+from ._message import Message, Recipients, User
 from ._sync_handlers import Input as ThreadInput
 
 _Path = Union[str, PathLike[str]]
@@ -35,15 +35,19 @@ class Agent:
                       type: int = ..., priority: int | None = ..., traceparent: str | None = ...,
                       tracestate: str | None = ..., wait: float | None = ..., silence: float | None = ...,
                       detached: bool = ..., trace: bool = ..., repeatable: bool = ..., eager: bool = ...,
-                      batch: bool = ...) -> Message: ...
+                      batch: bool = ...,
+                      metadata: Mapping[str, str] | None = ..., for_user: User | str | None = ...) -> Message: ...
     async def send(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                    type: int = ..., priority: int | None = ..., traceparent: str | None = ...,
                    tracestate: str | None = ..., wait: float | None = ..., silence: float | None = ...,
-                   detached: bool = ..., trace: bool = ..., batch: bool = ...) -> None: ...
+                   detached: bool = ..., trace: bool = ..., batch: bool = ...,
+                   metadata: Mapping[str, str] | None = ..., for_user: User | str | None = ...) -> None: ...
     def stream(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                type: int = ..., priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
                wait: float | None = ..., silence: float | None = ..., detached: bool = ..., trace: bool = ...,
-               repeatable: bool = ..., eager: bool = ...) -> AsyncGenerator[Message, None]: ...
+               repeatable: bool = ..., eager: bool = ...,
+               metadata: Mapping[str, str] | None = ...,
+               for_user: User | str | None = ...) -> AsyncGenerator[Message, None]: ...
     def post(self, to: str, payload: object = ..., *, conversation: object = ..., type: int = ...,
              priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
              lifetime: float | None = ..., trace: bool = ...) -> None: ...
@@ -52,7 +56,8 @@ class Agent:
                      delay: float | None = ..., attempts: int | None = ..., attempt_timeout: float | None = ...,
                      lifetime: float | None = ..., priority: int | None = ..., type: int = ...,
                      conversation: object = ..., wait: float | None = ..., traceparent: str | None = ...,
-                     tracestate: str | None = ...) -> Job: ...
+                     tracestate: str | None = ...,
+                     metadata: Mapping[str, str] | None = ..., for_user: User | str | None = ...) -> Job: ...
     def job(self, id: str) -> Job: ...
     def jobs(self, *, state: str | None = ..., to: str | None = ...) -> AsyncIterator[JobStatus]: ...
 

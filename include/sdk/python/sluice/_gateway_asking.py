@@ -7,13 +7,13 @@ from collections.abc import Callable, MutableSequence
 from typing import Any
 
 from . import _frames as frames
-from ._calls import Call, Received, call_fields, checked
+from ._calls import Call, Received, attached_fields, call_fields, checked
 from ._connection import Connection
 from ._gateway_events import Event, Events
 from ._lane import Lane
 from ._message import (ANSWER_WANTED, AWAITED, EVENT_DELIVERED, EVENT_FAILED, EVENT_PART, EVENT_READY, EVENT_REPLY,
                        EAGER, LAST, MORE, PART, REPEATABLE, Error, closed, milliseconds, several_replies)
-from ._options import Options, parent_cancelled
+from ._options import Options, parent_cancelled, too_old_for_metadata
 
 _GRACE_S = 1  # the gateway times a call, and knows more about it; after this much more, it is silent itself
 _OLD = "this gateway is older than release 0.4.0, and does not support "
@@ -55,6 +55,9 @@ class Asking(Events):
             fields["eager"] = True
         parent = None if options is None or options.parent is None else options.parent._message.call
         call = Call(next(self._ids), flags, fields, milliseconds(timeout))
+        if options is not None and (options.attached or options.source is not None
+                                    and options.source._message.has_attached):
+            call.options = options
         if begun is not None:
             begun.append(call.id)
         return self._begin(call, checked(data), parent)
@@ -85,13 +88,20 @@ class Asking(Events):
     def _start(self, call: Call, data: Any, connection: Connection) -> None:
         if "to" not in call.fields and not connection.is_recent:
             return self._report(call, EVENT_FAILED, Error(_OLD + "selectors"))
+        fields = call.fields
+        if call.options is not None:
+            attached = attached_fields(call.options, connection.tenant)
+            if connection.carries_metadata:
+                fields = {**fields, **attached}
+            elif "metadata" in attached or "for_user" in attached:
+                return self._report(call, EVENT_FAILED, too_old_for_metadata("gateway"))
         call.connection, call.number = connection, connection.next_number()
         connection.calls[call.number] = call
         if call.lane is not None:
             call.lane.calls.add(call.id)
         if call.deadline is not None:
-            call.fields["timeout_ms"] = milliseconds(call.deadline - time.monotonic())
-        self._send(frames.CALL, call, data, not call.flags & MORE, call.fields)
+            fields["timeout_ms"] = milliseconds(call.deadline - time.monotonic())
+        self._send(frames.CALL, call, data, not call.flags & MORE, fields)
         call.fields.pop("type", None)  # from now on those of the reply
         return None
 

@@ -21,7 +21,8 @@ _STALL_S = 1
 _DEFAULT_SLOTS = 100  # for the backlog of a handler without a limit, which runs in the program's own threads
 _REMEMBERED_BROADCASTS = 16384
 # These fields of a call are kept.
-_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent", "tracestate", "job")
+_KEPT = ("from", "caller", "capability", "type", "priority", "movable", "mode", "traceparent", "tracestate", "job",
+         "metadata", "user")
 
 
 class Serving(Events):
@@ -291,6 +292,8 @@ class Serving(Events):
         received = Received(self, call, flags, data)
         if "traceparent" in call.fields:
             received.context = parse_context(call.fields["traceparent"], call.fields.get("tracestate"))
+        if "metadata" in call.fields or "user" in call.fields:
+            received.attach(call.fields.get("metadata", ""), call.fields.get("user"))
         self._emit(EVENT_MESSAGE, call, received)
 
     def _fetch(self, call: Call) -> bool:

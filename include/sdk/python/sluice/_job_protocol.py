@@ -13,7 +13,7 @@ from typing import Any
 from ._arguments import check_destination
 from ._calls import Call, Received
 from ._message import Error, Message, encode, has_parts
-from ._options import checked_priority, checked_type, handling
+from ._options import Attached, checked_priority, checked_type, handling
 from ._trace_context import TraceContext
 
 DAEMON = "@sluice/jobs"
@@ -35,7 +35,7 @@ class JobStatus:
     """`state` is "waiting", "running", "done", "failed" or "cancelled". `due` is when a waiting job may run, and `ends`
     when an open job fails, both as in time.time(). `error` is the last failure. Only status() and Agent.jobs()
     return the `key`, the payload's `size`, the time when the job was `submitted`, and the `obstacle` for which it
-    waits."""
+    waits. `user` is the user for whom the job was submitted, as SERVICE/NAME."""
 
     id: str
     state: str
@@ -48,6 +48,7 @@ class JobStatus:
     size: int | None = None
     submitted: float | None = None
     obstacle: str | None = None
+    user: str | None = None
 
 
 @dataclasses.dataclass
@@ -66,7 +67,7 @@ class Answer:
         due, ends, submitted = (float(fields.get(name, 0)) or None for name in ("due", "ends", "submitted"))
         return JobStatus(fields["id"], fields["state"], fields.get("to", ""), int(fields.get("attempt", 0)), due, ends,
                          error, fields.get("key"), int(fields["size"]) if "size" in fields else None, submitted,
-                         fields.get("obstacle"))
+                         fields.get("obstacle"), fields.get("user"))
 
     def listed(self) -> list[JobStatus]:
         return [Answer(dict(urllib.parse.parse_qsl(line.decode()))).status() for line in self.data.splitlines()]
@@ -98,6 +99,7 @@ class Operation:
             raise Error("'timeout' must be a number, and 'wait' a number that is not negative")
         self.op, self.fields, self.data, self._attempt = op, fields, data, attempt
         self.context: TraceContext | None = None
+        self.attached: Attached | None = None
         given = {name: value for name, value in fields.items() if value is not None}
         self._has_random_key = op == "submit" and "key" not in given
         if self._has_random_key:

@@ -1,18 +1,19 @@
 """Functions for programs that connect another protocol to Sluice, such as the MCP and A2A bridges.
 
-They apply the SDK's rules for caller lists, trace context and credentials, and need neither an agent nor the C library.
+They apply the SDK's rules for caller lists, trace context, metadata and credentials, and need neither an agent nor the
+C library.
 """
 
 from __future__ import annotations
 
 import os
 import urllib.parse
-from collections.abc import Collection
+from collections.abc import Collection, Mapping
 
-from . import _callers, _identity, _trace_context
+from . import _callers, _identity, _options, _trace_context
 from ._message import Caller, Error
 
-__all__ = ["caller_matches", "checked_callers", "find_gateway", "read_credentials", "trace_headers"]
+__all__ = ["baggage_of", "caller_matches", "checked_callers", "find_gateway", "read_credentials", "trace_headers"]
 
 
 def checked_callers(patterns: Collection[str] | None) -> tuple[str, ...] | None:
@@ -37,6 +38,11 @@ def trace_headers(traceparent: object, tracestate: object = None) -> dict[str, s
     """Returns the W3C headers as a call would carry them, or an empty dictionary if `traceparent` is invalid."""
     context = _trace_context.parse_context(traceparent, tracestate)
     return context.fields() if context else {}
+
+
+def baggage_of(metadata: Mapping[str, str]) -> str:
+    """Returns the metadata as a value of the W3C header `baggage`. Raises sluice.Error if a call could not carry it."""
+    return _options.checked_metadata(metadata)
 
 
 def read_credentials(file: str | os.PathLike[str]) -> dict[str, str]:

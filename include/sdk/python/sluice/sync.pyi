@@ -1,13 +1,13 @@
 """The types of sync.py. scripts/lint compares them with that module."""
 
-from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
+from collections.abc import Callable, Generator, Iterable, Iterator, Mapping, Sequence
 from os import PathLike
 from ssl import SSLContext
 from typing import TypeVar, Union, overload
 
 from ._job_protocol import JobStatus
 from ._jobs import SyncJob, SyncJobAttempt
-from ._message import Message, Recipients
+from ._message import Message, Recipients, User
 from ._sync_handlers import Input as Input
 
 __all__ = ["Agent", "Input", "Job", "JobAttempt"]
@@ -38,18 +38,23 @@ class Agent:
     def request(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                 type: int = ..., priority: int | None = ..., traceparent: str | None = ...,
                 tracestate: str | None = ..., wait: float | None = ..., silence: float | None = ...,
-                detached: bool = ..., trace: bool = ..., repeatable: bool = ..., eager: bool = ...) -> Message: ...
+                detached: bool = ..., trace: bool = ..., repeatable: bool = ..., eager: bool = ...,
+                metadata: Mapping[str, str] | None = ..., for_user: User | str | None = ...) -> Message: ...
     def send(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
              type: int = ..., priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
              wait: float | None = ..., silence: float | None = ..., detached: bool = ...,
-             trace: bool = ...) -> None: ...
+             trace: bool = ...,
+             metadata: Mapping[str, str] | None = ..., for_user: User | str | None = ...) -> None: ...
     def stream(self, to: str, payload: object = ..., timeout: float | None = ..., *, conversation: object = ...,
                type: int = ..., priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
                wait: float | None = ..., silence: float | None = ..., detached: bool = ..., trace: bool = ...,
-               repeatable: bool = ..., eager: bool = ...) -> Generator[Message, None, None]: ...
+               repeatable: bool = ..., eager: bool = ...,
+               metadata: Mapping[str, str] | None = ...,
+               for_user: User | str | None = ...) -> Generator[Message, None, None]: ...
     def send_many(self, to: str, payloads: Iterable[object], timeout: float | None = ..., *, conversation: object = ...,
                   type: int = ..., priority: int | None = ..., traceparent: str | None = ...,
-                  tracestate: str | None = ..., wait: float | None = ..., silence: float | None = ...) -> None: ...
+                  tracestate: str | None = ..., wait: float | None = ..., silence: float | None = ...,
+                  metadata: Mapping[str, str] | None = ..., for_user: User | str | None = ...) -> None: ...
     def post(self, to: str, payload: object = ..., *, conversation: object = ..., type: int = ...,
              priority: int | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
              lifetime: float | None = ..., trace: bool = ...) -> None: ...
@@ -57,7 +62,8 @@ class Agent:
     def submit(self, to: str, payload: object = ..., timeout: float | None = ..., *, key: str | None = ...,
                delay: float | None = ..., attempts: int | None = ..., attempt_timeout: float | None = ...,
                lifetime: float | None = ..., priority: int | None = ..., type: int = ..., conversation: object = ...,
-               wait: float | None = ..., traceparent: str | None = ..., tracestate: str | None = ...) -> Job: ...
+               wait: float | None = ..., traceparent: str | None = ..., tracestate: str | None = ...,
+               metadata: Mapping[str, str] | None = ..., for_user: User | str | None = ...) -> Job: ...
     def job(self, id: str) -> Job: ...
     def jobs(self, *, state: str | None = ..., to: str | None = ...) -> Iterator[JobStatus]: ...
 

@@ -7,7 +7,7 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from typing import Any
 
 from ._calls import Call, Received, checked
@@ -17,7 +17,7 @@ from ._job_protocol import Answer, Operation
 from ._jobs import JobAttempt, SyncJobAttempt
 from ._message import (ANSWER_WANTED, LAST, NORMAL_PRIORITY, PART, Error, Incoming, Message, encode, has_parts,
                        milliseconds)
-from ._options import Handling, checked_priority
+from ._options import Handling, checked_metadata, checked_priority, checked_user
 from ._sync_handlers import answer
 from ._trace_context import parse_context
 from ._traces import Telemetry
@@ -132,13 +132,26 @@ def _caller(name: str | None, tenant: int, user: str | None) -> dict[str, Any] |
     return {"name": name, "service": name.rpartition("/")[0], "tenant": tenant, "pass_id": "0" * 16, "user": user}
 
 
+def _user(caller: dict[str, Any] | None, for_user: str | None) -> dict[str, Any] | None:
+    if caller is not None and caller["user"] is not None:
+        if for_user:
+            raise Error("a signed-in user cannot act for another user; give either 'user' or 'for_user'")
+        return {"name": caller["user"], "service": caller["service"], "delegated": False}
+    if not for_user:
+        return None
+    *service, name = checked_user(for_user).split("/", 3)
+    return {"name": name, "service": "/".join(service), "delegated": True}
+
+
 def message(payload: Any = b"", *, capability: str | None = None, sender: str = _NOBODY, type: int = 0,
             timeout: float | None = None, priority: int = NORMAL_PRIORITY, caller: str | None = None, tenant: int = 1,
             user: str | None = None, traceparent: str | None = None, tracestate: str | None = None,
-            job: str | None = None, attempt: int = 1, checkpoint: object = None) -> Request:
+            job: str | None = None, attempt: int = 1, checkpoint: object = None,
+            metadata: Mapping[str, str] | None = None, for_user: str | None = None) -> Request:
     """Makes a request. An iterator gives a message in parts, as a handler with parts=True gets it. `caller`: the whole
     name of an agent, which has sealed the request, with its `tenant` and `user`. `job` is an id that makes the request
-    an `attempt` of a job, whose handler finds the `checkpoint`."""
+    an `attempt` of a job, whose handler finds the `checkpoint`. `metadata` and `for_user` are the options of a call."""
+    fields: dict[str, Any]
     fields = {"from": sender, "capability": capability, "type": type, "priority": checked_priority(priority),
               "caller": _caller(caller, tenant, user),
               "job": None if job is None else {"id": job, "attempt": attempt, "token": 0}}
@@ -151,6 +164,7 @@ def message(payload: Any = b"", *, capability: str | None = None, sender: str = 
     request.retry_delay = None
     request.checkpoint = None if checkpoint is None else bytes(encode(checkpoint))
     request._message.context = parse_context(traceparent, tracestate)
+    request._message.attach(checked_metadata(metadata or {}), _user(fields["caller"], for_user))
     if further:
         request._message.flags |= PART
     return request

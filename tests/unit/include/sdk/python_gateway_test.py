@@ -21,6 +21,7 @@ from python_callers_test import CallersTest  # noqa: F401
 from python_closing_test import ClosingTest  # noqa: F401
 from python_jobs_test import JobsTest  # noqa: F401
 from python_lifetime_test import LifetimeTest  # noqa: F401
+from python_metadata_test import MetadataTest  # noqa: F401
 from python_peer import FROM, PASS, SOURCE, Case
 
 import sluice

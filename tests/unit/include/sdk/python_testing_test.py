@@ -36,6 +36,17 @@ class HandlerTest(unittest.IsolatedAsyncioTestCase):
         self.assertRaises(Error, message, caller="a/b/c")
         self.assertRaises(Error, message, user="ann")
 
+    async def test_metadata_and_a_user_can_be_given(self):
+        def context(got):
+            return [got.metadata, got.user and [got.user.name, got.user.service, got.user.delegated]]
+
+        for reply in await self.both(context, message(metadata={"id": "ü,"}, for_user="a/b/people/x/y")):
+            self.assertEqual(reply.json(), [{"id": "ü,"}, ["x/y", "a/b/people", True]])
+        self.assertEqual(context(message(caller="a/b/c/7", user="ann")), [{}, ["ann", "a/b/c", False]])
+        self.assertEqual(context(message(caller="a/b/c/7")), [{}, None])
+        for wrong in {"for_user": "ann"}, {"metadata": {"id": 7}}, {"for_user": "a/b/c/x", "user": "ann"}:
+            self.assertRaises(Error, message, caller="a/b/c/7", **wrong)
+
     async def test_nothing_is_an_empty_reply(self):
         for reply in await self.both(lambda _: None, message()):
             self.assertEqual((bytes(reply), reply.parts, reply.error), (b"", [], None))
