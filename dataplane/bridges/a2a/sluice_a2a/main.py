@@ -12,7 +12,7 @@ from collections.abc import AsyncIterator
 import aiohttp
 import sluice
 from aiohttp import web
-from sluice_bridge_common import callers, client, headers, logs
+from sluice_bridge_common import callers, client, headers, logs, metadata
 from sluice_bridge_common.command import LAST_S, STOP_S, take_signals
 from yarl import URL
 
@@ -100,6 +100,8 @@ def parse(arguments: list[str] | None = None) -> argparse.Namespace:
                              "which otherwise go to the first server")
     parser.add_argument("--callers", metavar="A,B", type=callers.option, action="extend",
                         help="with --serve: " + callers.HELP)
+    parser.add_argument("--metadata", metavar="KEY,...", type=metadata.option, action="extend", default=[],
+                        help="with --serve: " + metadata.HELP)
     parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
                         help="send this header to the servers of --serve, expanding environment variables, "
                              "which ps does not show: 'Authorization: Bearer ${TOKEN}'")
@@ -115,6 +117,8 @@ def parse(arguments: list[str] | None = None) -> argparse.Namespace:
         parser.error("specify --listen, --serve or both")
     if options.callers and not options.serve:
         parser.error("--callers requires --serve")
+    if options.metadata and not options.serve:
+        parser.error("--metadata requires --serve")
     options.callers = callers.checked(parser, options.callers)
     served_before = set()
     for capability, url in options.serve:
@@ -131,7 +135,7 @@ def offer(agent: sluice.Agent, session: aiohttp.ClientSession, options: argparse
     servers.setdefault(None, next(iter(servers.values())))
     peers = {capability: Peers(agent, capability) for capability in servers
              if capability and not capability.startswith(("weight:", "shard:", "status:"))}
-    outgoing = Outgoing(servers, peers, options.pass_header, options.callers)
+    outgoing = Outgoing(servers, peers, options.pass_header, options.callers, options.metadata)
     # The serving bridges of a capability greet each other.
     admitted = options.callers and (*options.callers, agent.name.rpartition("/")[0])
     for capability in servers:

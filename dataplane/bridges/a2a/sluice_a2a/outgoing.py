@@ -8,7 +8,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Collection
 import aiohttp
 import sluice
 from sluice.bridging import caller_matches
-from sluice_bridge_common import callers, logs
+from sluice_bridge_common import callers, logs, metadata
 from sluice_bridge_common.client import HEADERS, bodies, read
 
 from . import framing, rpc, version
@@ -111,14 +111,16 @@ class Server:
 
 class Outgoing:
     """`servers`, `peers`: by capability; None: for messages to the agent itself. `passed`: the names of the headers
-    that requesters may set. `allowed`: those of --callers; the agent also admits its own service."""
+    that requesters may set. `allowed`: those of --callers; the agent also admits its own service. `exported`:
+    the keys of --metadata."""
 
     def __init__(self, servers: dict[str | None, Server], peers: dict[str, Peers], passed: Collection[str],
-                 allowed: callers.Callers) -> None:
+                 allowed: callers.Callers, exported: Collection[str]) -> None:
         self._peers = peers
         self._servers = servers
         self._passed = [name for name in passed if not callers.is_own_header(name)]
         self._allowed = allowed
+        self._exported = exported
 
     async def answer(self, message: sluice.Message) -> AsyncIterator[bytes]:
         if message.type in (framing.HELLO, framing.JOINED):
@@ -145,7 +147,9 @@ class Outgoing:
             return
         headers = framing.select(rpc.object_of(head.get("headers")).items(), self._passed)
         if caller is not None:
-            headers |= callers.headers_for(caller.name, caller.tenant, caller.user)
+            headers |= callers.headers_for(caller.name, caller.tenant, caller.user, callers.delegated_user(message))
+        if baggage := metadata.exported(message, self._exported):  # It follows a header from --pass-header.
+            headers["baggage"] = f"{headers['baggage']},{baggage}" if "baggage" in headers else baggage
         if message.traceparent is not None:
             headers["traceparent"] = message.traceparent
         if message.tracestate is not None:

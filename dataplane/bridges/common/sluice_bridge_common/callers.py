@@ -14,7 +14,7 @@ from .headers import header_value
 Callers = Optional[tuple[str, ...]]  # None admits all callers.
 
 HELP = "accept only sealed (encrypted) calls from these services, such as acme/prod/web,acme/tools/*"
-_OWN_HEADERS = ("sluicecaller", "sluicetenant", "sluiceuser")
+_OWN_HEADERS = ("sluicecaller", "sluicetenant", "sluiceuser", "sluiceforuser")
 
 
 def option(text: str) -> list[str]:
@@ -40,5 +40,13 @@ def is_own_header(name: str) -> bool:
     return bare(name) in _OWN_HEADERS
 
 
-def headers_for(name: str, tenant: int, user: str | None) -> dict[str, str]:
-    return {"Sluice-Caller": name, "Sluice-Tenant": str(tenant)} | ({"Sluice-User": header_value(user)} if user else {})
+def delegated_user(message: sluice.Message) -> str | None:
+    """Returns the user for whom the calling service acts, as SERVICE/NAME."""
+    user = message.user
+    return str(user) if user is not None and user.delegated else None
+
+
+def headers_for(name: str, tenant: int, user: str | None, for_user: str | None) -> dict[str, str]:
+    users = {"Sluice-User": user, "Sluice-For-User": for_user}
+    return {"Sluice-Caller": name, "Sluice-Tenant": str(tenant),
+            **{header: header_value(value) for header, value in users.items() if value}}

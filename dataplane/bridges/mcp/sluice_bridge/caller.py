@@ -1,5 +1,5 @@
-"""Tells a server who calls, and in which trace: in `_meta`, and by HTTP also in headers, which are made from that.
-It also decides which callers count as the same."""
+"""Tells a server who calls, for which user, in which trace and with which metadata: in `_meta`, and by HTTP also in
+headers. It also decides which callers count as the same."""
 
 import dataclasses
 from typing import NamedTuple, TypeAlias
@@ -19,19 +19,19 @@ def principal_of(message: sluice.Message) -> Principal | None:
     """Returns the verified identity that owns a session or a question, or None for a plaintext call. It omits the
     agent's name and pass, which may change between two requests."""
     caller = message.caller
-    return None if caller is None else (caller.tenant, caller.service, caller.user)
+    return None if caller is None else (caller.tenant, caller.service, caller.user, callers.delegated_user(message))
 
 
 class Origin(NamedTuple):
     """Where a request comes from."""
 
     sender: str
-    caller: sluice.Caller | None
+    identity: Json  # This patch of `_meta` names the caller. It is empty for a plaintext call.
     principal: Principal | None
 
     @staticmethod
     def of(message: sluice.Message) -> "Origin":
-        return Origin(message.sender, message.caller, principal_of(message))
+        return Origin(message.sender, _identity_of(message), principal_of(message))
 
 
 def without_claims(message: Message, place: str) -> Message:
@@ -53,13 +53,23 @@ def with_trace(request: Message, traceparent: str | None, tracestate: str | None
     return request.patched({"params": {"_meta": {"traceparent": traceparent, "tracestate": tracestate}}})
 
 
-def meta_for(caller: sluice.Caller | None) -> Json:
-    """Returns a patch of `_meta`."""
-    return {} if caller is None else {KEY: dataclasses.asdict(caller)}
+def with_baggage(request: Message, baggage: str) -> Message:
+    """The client's own `_meta.baggage` stays unchanged, and never becomes the header."""
+    if not baggage:
+        return request
+    if request.get("params", "_meta", "baggage") is None:
+        request = request.patched({"params": {"_meta": {"baggage": baggage}}})
+    return request._replace(baggage=baggage)
+
+
+def _identity_of(message: sluice.Message) -> Json:
+    caller = message.caller
+    return {} if caller is None else {KEY: dataclasses.asdict(caller) | {"for_user": callers.delegated_user(message)}}
 
 
 def headers_of(message: Message) -> dict[str, str]:
     found = message.get("params", "_meta", KEY)
-    headers = {} if found is None else callers.headers_for(found["name"], found["tenant"], found.get("user"))
+    headers = {} if found is None else callers.headers_for(found["name"], found["tenant"], found.get("user"),
+                                                           found.get("for_user"))
     context = trace_headers(message.get("params", "_meta", "traceparent"), message.get("params", "_meta", "tracestate"))
-    return headers | context
+    return headers | context | ({"baggage": message.baggage} if message.baggage else {})

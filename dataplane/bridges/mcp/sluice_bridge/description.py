@@ -28,6 +28,7 @@ class Description:
     without_tools: frozenset[str] = frozenset()  # those that are never offered
     callers: tuple[str, ...] | None = None  # patterns of the services that may call; None: anybody
     asks: frozenset[str] = frozenset({"form", "sampling"})  # what an older server may ask of callers; also "url"
+    metadata: frozenset[str] = frozenset()  # These keys of a call's metadata are sent to the server.
     silence_s: float = 300  # for which the server may say nothing during a call
     sessions: str | None = None  # one of SESSIONS; None shares the session too, but with a warning
     session_idle_s: int = 1800

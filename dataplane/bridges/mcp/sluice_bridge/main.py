@@ -12,7 +12,7 @@ import sys
 from typing import Any
 
 import sluice
-from sluice_bridge_common import callers, headers, logs
+from sluice_bridge_common import callers, headers, logs, metadata
 from sluice_bridge_common.command import take_signals
 
 from . import a2a_alias, overview, report, server_list, survey
@@ -91,7 +91,7 @@ def kinds(text: str) -> frozenset[str]:
 
 def add_session_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--sessions", choices=SESSIONS,
-                        help="caller: give each service and each signed-in user its own session, and deny "
+                        help="caller: give each service and each user its own session, and deny "
                              "plaintext calls; a stdio server then serves one caller at a time; shared: use one "
                              "session for all (the default, which warns); with --config: for the servers that have a "
                              'URL and no "sessions"')
@@ -128,6 +128,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("--tools", metavar="A,B", type=names, action="extend", help="offer only these tools")
     parser.add_argument("--callers", metavar="A,B", type=callers.option, action="extend",
                         help=callers.HELP + '; with --config: for the servers without "callers"')
+    parser.add_argument("--metadata", metavar="KEY,...", type=metadata.option, action="extend", default=[],
+                        help=metadata.HELP)
     parser.add_argument("--header", metavar="'NAME: VALUE'", type=headers.option, action="append", default=[],
                         help="send this header to the server at URL; the bridge expands environment variables, "
                              "which ps does not show: 'Authorization: Bearer ${TOKEN}'")
@@ -149,8 +151,9 @@ def parse(arguments: list[str]) -> argparse.Namespace:
         for other in others:
             if getattr(options, name) is None and getattr(options, other):
                 parser.error(f"{'COMMAND' if other == 'command' else '--' + other.replace('_', '-')} requires --{name}")
-    if options.callers and options.list:
-        parser.error("--callers requires --mcp or --config")
+    for name in "callers", "metadata":
+        if getattr(options, name) and options.list:
+            parser.error(f"--{name} requires --mcp or --config")
     options.callers = callers.checked(parser, options.callers)
     check_session_options(parser, options)
     if options.url and not re.fullmatch(r"(http|ws)s?://[^/?#@\s]+[^?#\s]*", options.url):
@@ -171,7 +174,7 @@ def parse(arguments: list[str]) -> argparse.Namespace:
 
 def common_fields(options: argparse.Namespace) -> dict[str, Any]:
     """Returns the fields of Description that the entries of a list cannot set."""
-    return {"silence_s": options.silence, "asks": options.ask,
+    return {"silence_s": options.silence, "asks": options.ask, "metadata": frozenset(options.metadata),
             "session_idle_s": options.session_idle or Description.session_idle_s,
             "max_sessions": options.max_sessions or Description.max_sessions}
 

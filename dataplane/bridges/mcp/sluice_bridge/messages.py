@@ -47,6 +47,7 @@ class SessionLost(Refused):
 class Message(NamedTuple):
     text: str
     value: Json
+    baggage: str = ""  # An HTTP transport sends this header with the message.
 
     @staticmethod
     def read(data: bytes, errors: str = "strict") -> "Message | None":
@@ -94,7 +95,7 @@ class Message(NamedTuple):
 
     def patched(self, patch: Json) -> "Message":
         """Applies a merge patch (RFC 7396): None removes a member, and an object changes the one in its place."""
-        return Message(_patched(self.text, patch), _merged(self.value, patch))
+        return Message(_patched(self.text, patch), _merged(self.value, patch), self.baggage)
 
 
 def error_for(number: object, code: int, text: str) -> Message:

@@ -5,11 +5,11 @@ import contextlib
 from collections.abc import AsyncGenerator, Callable, Collection
 
 import sluice
-from sluice_bridge_common import MAX_BYTES
+from sluice_bridge_common import MAX_BYTES, metadata
 from sluice_bridge_common.callers import bare
 
 from . import messages
-from .caller import Origin, with_trace, without_claims
+from .caller import Origin, with_baggage, with_trace, without_claims
 from .description import Description
 from .messages import PREFIX, TOO_DEEP, TOO_LARGE, VERSION, Failure, Json, Message, Refused, error_for
 from .questions import ASKING, Call, Questions
@@ -64,6 +64,7 @@ class Server:
             raise sluice.HandlerError(403, PLAINTEXT)
         try:
             request = with_trace(without_claims(request, "params"), message.traceparent, message.tracestate)
+            request = with_baggage(request, metadata.exported(message, self._description.metadata))
             async with (self._session_for(request, origin) as session,
                         contextlib.aclosing(self._replies_to(request, origin, session)) as replies):
                 async for reply in replies:
@@ -112,7 +113,7 @@ class Server:
     def _source_for(self, request: Message, origin: Origin, session: Session) -> AsyncGenerator[Message, None]:
         method = request.get("method")
         if method in PASSIVE:
-            return session.exchange(request, origin.caller)
+            return session.exchange(request, origin.identity)
         if not self._link.version or method not in ASKING:
             return self._work(request, origin, session, None)
         if self._is_answer(request):
@@ -124,7 +125,7 @@ class Server:
                     call: Call | None) -> AsyncGenerator[Message, None]:
         response = None
         with self.own.watch.call(), session.watch.call():  # work in one session may keep the whole server busy
-            async with contextlib.aclosing(session.exchange(request, origin.caller, call)) as replies:
+            async with contextlib.aclosing(session.exchange(request, origin.identity, call)) as replies:
                 async for reply in replies:
                     if reply.is_response:
                         response = reply

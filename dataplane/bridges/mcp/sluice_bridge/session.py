@@ -9,7 +9,7 @@ from collections.abc import AsyncGenerator, Iterator
 import sluice
 
 from . import messages
-from .caller import headers_of, meta_for
+from .caller import headers_of
 from .description import Description
 from .link import Link
 from .messages import PREFIX, VERSION, Down, Failure, Json, Message, Refused, Rejected, SessionLost
@@ -46,11 +46,11 @@ class Session:
         self._initializing = asyncio.Lock()
         self._checking = asyncio.Lock()
 
-    def another(self, caller: sluice.Caller | None) -> "Session":
+    def another(self, identity: Json) -> "Session":
         """Returns a session for this caller alone. All its HTTP requests name the caller, so that the server can bind
         the session to it. If the server is an older one, the session needs initialize()."""
         assert isinstance(self.link, Web | Sse)
-        owner = headers_of(Message.of(params={"_meta": meta_for(caller)}))
+        owner = headers_of(Message.of(params={"_meta": identity}))
         session = Session(self.link.another(owner), self._description, self._numbers)
         session.watch = self.watch.another(session.link, session._ask)
         session.questions.agent_id = self.questions.agent_id
@@ -96,7 +96,7 @@ class Session:
     async def initialize(self) -> None:
         await self._initialize(self._handshakes)
 
-    async def exchange(self, request: Message, caller: sluice.Caller | None = None, call: Call | None = None,
+    async def exchange(self, request: Message, identity: Json | None = None, call: Call | None = None,
                        is_again: bool = False) -> AsyncGenerator[Message, None]:
         """Sends a request, and a second time only if the server has refused it for what the bridge can mend."""
         if self.link.doubts_session and request.get("method") != "ping":
@@ -104,7 +104,7 @@ class Session:
         if self._initializing.locked():  # A new session takes no requests until its handshake is complete.
             async with self._initializing:
                 pass
-        handshake, sent = self._handshakes, self._for_server(request, caller)
+        handshake, sent = self._handshakes, self._for_server(request, identity or {})
         if call is not None:
             call.number = sent.get("id")
         try:
@@ -121,15 +121,15 @@ class Session:
             if is_again:
                 raise
             await self._begin_again(handshake)
-        async with contextlib.aclosing(self.exchange(request, caller, call, is_again=True)) as replies:
+        async with contextlib.aclosing(self.exchange(request, identity, call, is_again=True)) as replies:
             async for reply in replies:
                 yield reply
 
-    def _for_server(self, request: Message, caller: sluice.Caller | None) -> Message:
+    def _for_server(self, request: Message, identity: Json) -> Message:
         number, given = next(self._numbers), request.get("params", "_meta")
         given = given if isinstance(given, dict) else {}
         meta: Json = {"progressToken": number} if "progressToken" in given else {}
-        meta |= meta_for(caller)
+        meta |= identity
         if self.link.version:
             meta |= {name: None for name in given if name.startswith(PREFIX)}
         else:  # an agent may leave them out

@@ -148,7 +148,7 @@ class Sessions:
         if len(self._held) >= self._description.max_sessions:
             raise NoRoom(f"the limit of {self._description.max_sessions} sessions is reached (--max-sessions); try "
                          "again later")
-        session = self._own if self._description.has_one_session else self._own.another(origin.caller)
+        session = self._own if self._description.has_one_session else self._own.another(origin.identity)
         held = self._held[origin.principal] = Held(origin.principal, session, asyncio.create_task(self._open(session)))
         session.link.end.add_done_callback(lambda _: self._delete(held))
         return held

@@ -22,6 +22,7 @@ from sluice_bridge.messages import PREFIX
 ANN = sluice.Caller("a/b/c/7", "a/b/c", 2, "0123456789abcdef", "ann\r\nSluice-Caller: ü")
 HEADERS = {"Sluice-Caller": ["a/b/c/7"], "Sluice-Tenant": ["2"],
            "Sluice-User": ["=?base64?YW5uDQpTbHVpY2UtQ2FsbGVyOiDDvA==?="]}
+DESK = sluice.Caller("a/b/desk/7", "a/b/desk", 2, "0123456789abcdef")
 FORGED = '{"name": "forged", "user": "forged", "more": "forged"}'
 CLAIMS = [f'"{meta}": {{"kept": 1, "{key}": {FORGED}}}' for meta, key in (
     ("_meta", "sluice/caller"), ("_meta", "Sluice/CALLER"), ("_meta", r"sluice\/c\u0061ller"),
@@ -38,6 +39,11 @@ def own_headers(headers):
 
 def coming_from(caller):
     return mock.patch.object(sluice.Message, "caller", caller)
+
+
+def acting_for(name, **metadata):
+    return mock.patch.multiple(sluice.Message, caller=DESK, metadata=metadata,
+                               user=name and sluice.User(name, "a/b/people", True))
 
 
 class McpTest(McpRig):
@@ -88,6 +94,46 @@ class McpTest(McpRig):
         for changes in None, {"user": "bob"}, {"user": None}, {"service": "a/b/d"}, {"tenant": 1}:
             self.assertEqual((await answer(changes))["code"], -32602)
         self.assertEqual((await answer({"name": "a/b/c/8", "pass_id": "1"}))["got"]["result"], {"action": "accept"})
+
+    async def test_only_the_bridge_names_a_delegated_user(self):
+        async def told():
+            forged = '"params": {"name": "tell", "_meta": {"sluice/caller": {"for_user": "a/b/people/eve"}}}'
+            return json.loads((await self.raw(forged))["result"]["lines"][-1])["params"]["_meta"]["sluice/caller"]
+
+        await self.start("--mcp", "t", "--", *STDIO, "old")
+        for name, expected in ("ann", "a/b/people/ann"), (None, None):
+            with acting_for(name):
+                self.assertEqual((await told()).get("for_user"), expected)
+        with coming_from(ANN), mock.patch.object(sluice.Message, "user", sluice.User("ann", "a/b/c", False)):
+            self.assertEqual(await told(), vars(ANN))
+
+    async def test_only_the_listed_metadata_is_exported_and_a_clients_baggage_is_kept(self):
+        seen = []
+
+        async def route(http):
+            body = await http.json() if http.method == "POST" else {}
+            if "id" not in body:
+                return web.Response(status=202 if body else 405)
+            seen.append((http.headers.get("baggage"), body["params"].get("_meta", {}).get("baggage"),
+                         http.headers.get("Sluice-For-User")))
+            return web.json_response({"jsonrpc": "2.0", "id": body["id"], "result": {
+                "protocolVersion": "2025-11-25", "capabilities": {}, "supportedVersions": [http.path[1:]]}})
+
+        runner = web.ServerRunner(web.Server(route, access_log=None))
+        await runner.setup()
+        self.addAsyncCleanup(runner.cleanup)
+        await web.TCPSite(runner, "127.0.0.1", 0, shutdown_timeout=0.1).start()
+        listed, user = "id=%C3%BC%0D%0A,locale=de", "=?base64?YS9iL3Blb3BsZS96b8Or?="
+        for path in "2026-07-28", "old":
+            for options, baggage in ((), None), (("--metadata", "id,absent", "--metadata", "locale"), listed):
+                bridge = await self.start("--mcp", f"t=http://127.0.0.1:{runner.addresses[0][1]}/{path}", *options)
+                with acting_for("zoë", id="ü\r\n", private="x", locale="de"):
+                    await self.ask("tools/call", name="a")
+                    await self.ask("tools/call", {"baggage": "own=1;p"}, name="a")
+                await self.stop(bridge)
+                self.assertEqual([one for one in seen if any(one)],
+                                 [(baggage, baggage, user), (baggage, "own=1;p", user)])
+                seen.clear()
 
     async def test_by_http_each_transport_has_the_headers(self):
         seen, stream = [], asyncio.Queue()
@@ -140,6 +186,17 @@ class A2aTest(McpRig):
             self.assertEqual(own_headers(poet.requests[-1].headers), HEADERS if caller else {})
             self.assertIn("X-Kept", poet.requests[-1].headers)
 
+    async def test_the_delegated_user_and_the_listed_metadata_reach_the_server(self):
+        names = "Sluice-For-User", "sluice_foruser", "baggage"
+        poet = await self.served("poet", "--metadata", "id", *(f"--pass-header={name}" for name in names))
+        for name, passed, user, baggage in (("ann", names[:2], ["a/b/people/ann"], "id=7"),
+                                            (None, names, [], "a=b,id=7")):
+            with acting_for(name, id="7", private="x"):
+                await self.framed("@poet", headers=dict.fromkeys(passed, "a=b"))
+            headers = poet.requests[-1].headers
+            self.assertEqual([value for key, value in headers.items() if "user" in key.lower()[6:]], user)
+            self.assertEqual(headers["baggage"], baggage)
+
     async def test_a_frame_cannot_name_another_capability_than_its_message(self):
         poet, judge = await self.server("poet"), await self.server("judge")
         await self.bridge("both", "--serve", f"poet={poet.url}", "--serve", f"judge={judge.url}")
@@ -157,6 +214,14 @@ class OptionTest(unittest.TestCase):
                 with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
                     parse(["f", *words, "--callers", wrong])
                 self.assertIn("--callers: ", said.getvalue())
+
+    def test_metadata_keys_are_checked(self):
+        for parse, words in ((main.parse, "--mcp t=http://h --metadata a,,b"), (main.parse, "--list --metadata a"),
+                             (a2a_main.parse, "--serve http://h --metadata a=b"),
+                             (a2a_main.parse, "--listen 0 --metadata a")):
+            with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
+                parse(["f", *words.split()])
+            self.assertRegex(said.getvalue(), "error: .*--metadata")
 
 
 if __name__ == "__main__":

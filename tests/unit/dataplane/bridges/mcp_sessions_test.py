@@ -87,6 +87,21 @@ class SeparationTest(ShopRig):
             self.shop.ids.clear()
             await self.stop(bridge)
 
+    async def test_each_delegated_user_has_its_own_cart_and_questions(self):
+        def user_of(message):
+            given = message.json().get("params", {}).get("acts_for")
+            return given and sluice.User(*given, True)
+
+        self.enterContext(mock.patch.object(sluice.Message, "user", property(user_of)))
+        await self.open_shop()
+        desk, users = {"user": None}, [("ann", "a/b/people"), ("bob", "a/b/people"), ("ann", "a/b/staff"), None]
+        for rounds in 1, 2:
+            carts = await asyncio.gather(*(self.add(desk, f"i{number}", acts_for=user)
+                                           for number, user in enumerate(users)))
+            self.assertEqual(carts, [" ".join([f"i{number}"] * rounds) for number in range(len(users))])
+        asked = await self.add(desk, "?", "ask", acts_for=users[0])
+        self.assertIn("no longer waits", await self.answer(desk, asked, "forged"))
+
     async def test_a_plaintext_request_does_not_reach_the_server(self):
         await self.open_shop()
         for method in "tools/call", "tools/list":

@@ -1,0 +1,24 @@
+"""Exports the metadata of calls to a bridge's server. Only the keys that the operator has listed leave the fleet."""
+
+import argparse
+from collections.abc import Collection
+
+import sluice
+from sluice.bridging import baggage_of
+
+HELP = "send these keys of each call's metadata to the server as W3C Baggage; by default, none is sent"
+
+
+def option(text: str) -> list[str]:
+    """The type of --metadata, which may be repeated."""
+    keys = [key.strip() for key in text.split(",")]
+    try:
+        baggage_of(dict.fromkeys(keys, ""))
+    except sluice.Error as error:
+        raise argparse.ArgumentTypeError(f"expected keys such as request-id,locale: {error}") from None
+    return keys
+
+
+def exported(message: sluice.Message, keys: Collection[str]) -> str:
+    """Returns the listed entries as W3C Baggage, or an empty string if the call has none of them."""
+    return baggage_of({key: value for key, value in message.metadata.items() if key in keys}) if keys else ""
