@@ -20,7 +20,7 @@ BRIDGES = "dataplane/bridges/"
 
 # The lowest layer comes first.
 LAYERS = {
-    "values": "arguments callers error frames message options payload reporter traces",
+    "values": "arguments callers error frames message metadata options payload reporter traces",
     "call": "call job-attempt pacer",
     "connections": "connection credentials departure gateways lane move-schedule platform websocket",
     "caller": "asking job-protocol jobs record-queue selectors",

@@ -39,7 +39,7 @@ type Types<S extends Schema> = NonNullable<S['~standard']['types']>;
 type OneOrMany<Value> = Value | AsyncIterable<Value> | IterableIterator<Value>;
 type Result<Out extends Schema> = OneOrMany<Types<Out>['input']> | Promise<OneOrMany<Types<Out>['input']>>;
 
-/** Receives the parsed input, and the message for its `caller`, `signal` and other fields. */
+/** Receives the parsed input, and the message for its `caller`, `user`, `metadata`, `signal` and other fields. */
 export type TypedHandler<In extends Schema, Out extends Schema> =
   (input: Types<In>['output'], message: Input) => Result<Out>;
 

@@ -8,10 +8,10 @@ const MESSAGE = ['conversation', 'type', 'priority', 'parent', 'detached', 'trac
 const KNOWN = {
   'connect()': ['routers', 'pass', 'file', 'name', 'maxWaiting', 'openTimeoutMs', 'acceptTimeoutMs', 'closeTimeoutMs',
     'onWarning', 'telemetry', 'https', 'failback'],
-  'a call': ['timeoutMs', 'repeatable', 'eager', 'waitMs', 'silenceMs', 'signal', ...MESSAGE],
+  'a call': ['timeoutMs', 'repeatable', 'eager', 'waitMs', 'silenceMs', 'signal', 'metadata', 'forUser', ...MESSAGE],
   'post()': ['lifetimeMs', ...MESSAGE],
   'submit()': ['key', 'delayMs', 'attempts', 'attemptTimeoutMs', 'lifetimeMs', 'timeoutMs', 'waitMs', 'signal',
-    'conversation', 'type', 'priority', 'parent', 'traceparent', 'tracestate'],
+    'conversation', 'type', 'priority', 'parent', 'traceparent', 'tracestate', 'metadata', 'forUser'],
   'result()': ['timeoutMs', 'signal'],
   'jobs()': ['state', 'to'],
   'serve()': ['parallel', 'parts', 'callers'],

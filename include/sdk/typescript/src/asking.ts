@@ -5,6 +5,7 @@ import {SluiceError} from './error.js';
 import {EMPTY, Kind, MOST_PAYLOAD} from './frames.js';
 import type {Gateways} from './gateways.js';
 import type {Lane, Passage} from './lane.js';
+import {metadataFields, type MetadataFields, type MetadataOptions} from './metadata.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import type {Reporter} from './reporter.js';
 import {parseContext, type Spans, type Step, type TraceContext} from './traces.js';
@@ -18,7 +19,7 @@ interface MessageOptions {
   priority?: number;
   /** The message whose handler makes this call. Node.js knows it by itself; in a browser, name it. */
   parent?: Input;
-  /** In a handler: the call neither has the deadline and priority of the handler's request, nor ends with it. */
+  /** In a handler: the call inherits no deadline, priority, metadata or user, and does not end with the request. */
   detached?: boolean;
   /** As in W3C's header; an invalid one is left out. Default: that of the active span, or of the handler's message. */
   traceparent?: string;
@@ -33,7 +34,7 @@ export interface PostOptions extends MessageOptions {
   lifetimeMs?: number;
 }
 
-export interface CallOptions extends MessageOptions {
+export interface CallOptions extends MessageOptions, MetadataOptions {
   /** For the whole call. Without it, a request lasts as long as the other agent works on it. */
   timeoutMs?: number;
   /** The request is idempotent: it may be handled twice. */
@@ -57,6 +58,8 @@ export interface Purpose {
   batch?: number;
   /** In a call to sluice-jobs, this is the destination that a submission's span names, or '' for no span. */
   tracedAs?: string;
+  /** Replaces what the options and the running handler would give the call. */
+  carried?: MetadataFields;
 }
 
 const GRACE_MS = 1000; // the gateway times a call, and knows more about it; after this much more, it is silent itself
@@ -67,7 +70,8 @@ export const closed = () => new SluiceError('the agent was closed', 'closed', 'u
 /** @internal */
 export const later = (ms: number, action: () => void) => setTimeout(action, Math.min(ms, LONGEST_TIMER_MS));
 const wholeMs = (ms?: number) => ms === undefined ? undefined : Math.min(Math.max(1, Math.round(ms)), 0xffffffff);
-const tooOld = (what: string) => new SluiceError(`${what} needs a gateway of release 0.4.0 or later`);
+const tooOld = (what: string, release = '0.4.0') =>
+  new SluiceError(`${what} needs a gateway of release ${release} or later`);
 const noGateway = () => new SluiceError('no gateway answers', 'unreachable', 'no', true);
 const isUpTo = (most: number, value: number) => Number.isInteger(value) && value >= 0 && value <= most;
 
@@ -169,6 +173,7 @@ export class Asking {
     const data = parts ? EMPTY : bytesOf(payload);
     const parent = this.#parentOf(options);
     const followed = mode === 'request' && parent?.mode === 'request' ? parent : undefined;
+    const carried = purpose.carried ?? (to === undefined ? {} : this.carriedBy(options));
     const {step, context} = this.#traced(purpose, options);
     const call = this.#open(purpose, options, followed, step);
     if (call.hasEnded) return call;
@@ -179,6 +184,9 @@ export class Asking {
       const connection = passage ? passage.lane.connection : ofParent ?? this.gateways.current;
       if (!connection || (passage && !passage.lane.isOpen && !passage.isUrgent)) return false;
       if (to === undefined && !connection.isRevised) call.fail(tooOld('a selector'));
+      if (!connection.hasMetadata && (carried.metadata || carried.for_user)) {
+        call.fail(tooOld('a call with `metadata` or `forUser`', '0.7.0'));
+      }
       if (call.hasEnded) return true;
       connection.add(connection.nextNumber(), call);
       if (passage) passage.lane.openCalls++;
@@ -188,7 +196,7 @@ export class Asking {
         wait_ms: wholeMs(waitMs || undefined), silence_ms: wholeMs(silenceMs || undefined),
         parent: ofParent && followed?.number, record_bytes: purpose.record_bytes, traceparent: context?.traceparent,
         tracestate: context?.tracestate, trace: options.trace ? true : undefined, final: purpose.final,
-        eager: options.eager ? true : undefined, batch: purpose.batch});
+        eager: options.eager ? true : undefined, batch: purpose.batch, ...connection.hasMetadata && carried});
       return true;
     };
     if (parts) void this.#upload(call, parts, start, waitMs);
@@ -218,6 +226,12 @@ export class Asking {
 
   priorityFor(options: MessageOptions): number | undefined {
     return priorityOf(options, this.#parentOf(options));
+  }
+
+  /** A handler may call through another agent, but nothing is inherited across tenants. */
+  carriedBy(options: CallOptions): MetadataFields {
+    const parent = this.#parentOf(options);
+    return metadataFields(options, parent?.ownTenant === this.gateways.tenant ? parent.fields : undefined);
   }
 
   /** What outlives its handler is independent. */

@@ -3,6 +3,7 @@ import type {SluiceError} from './error.js';
 import {EMPTY, Kind, type Fields, type Frame} from './frames.js';
 import type {JobAttempt} from './job-attempt.js';
 import {Message} from './message.js';
+import {headersOf, metadataOf, userOf, type Metadata, type User} from './metadata.js';
 import {Pacer} from './pacer.js';
 import {parseContext, type TraceContext} from './traces.js';
 
@@ -18,6 +19,7 @@ export class Input extends Message {
   /** 0 to 7, the most urgent. */
   readonly priority: number;
   readonly #call: Call;
+  #metadata: Metadata | undefined;
 
   /** @internal */
   constructor(data: Uint8Array, call: Call) {
@@ -36,6 +38,21 @@ export class Input extends Message {
   /** The durable job of which this request is an attempt. It is undefined in an ordinary call. */
   get job(): JobAttempt | undefined {
     return this.#call.job;
+  }
+
+  /** The caller's unverified entries, which this handler's requests, sends and jobs inherit. */
+  get metadata(): Metadata {
+    return this.#metadata ??= metadataOf(this.#call.fields);
+  }
+
+  /** The signed-in caller, or the user for whom the caller may act. Grant nothing if it is undefined. */
+  get user(): User | undefined {
+    return userOf(this.#call.fields);
+  }
+
+  /** Returns the HTTP headers that pass the metadata and the user on to a gateway. Empty ones are omitted. */
+  headers(): Record<string, string> {
+    return headersOf(this.#call.fields);
   }
 
   /** How long the requester still waits; undefined: as long as this agent is working on the request. */

@@ -52,6 +52,8 @@ export class Connection implements Channel {
   tenant = 0;
   /** False for a gateway of release 0.3.0. */
   isRevised = false;
+  /** Its gateway carries metadata and users. */
+  hasMetadata = false;
   isUp = false;
   /** Its gateway has said so. */
   isStopping = false;
@@ -256,6 +258,7 @@ export class Connection implements Channel {
   #begin({fields}: Frame): void {
     const {name = '', id = '', tenant = 0, revision = 0, out_of_service, failback} = fields;
     this.handsOver = Boolean(fields.hands_over);
+    this.hasMetadata = fields.metadata === true;
     this.maySubscribe = !this.#isStandIn || Boolean(fields.holds_subscriptions);
     this.isOutOfService = Boolean(out_of_service);
     this.allowsFailback = Boolean(failback);

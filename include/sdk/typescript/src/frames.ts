@@ -29,6 +29,9 @@ export interface Fields {
   priority?: number;
   traceparent?: unknown;
   tracestate?: unknown;
+  /** In `ready`, whether the gateway supports metadata and users. In `call`, the encoded metadata. */
+  metadata?: unknown;
+  user?: {name: string; service: string; delegated: boolean};
   job?: {id: string; attempt: number; token: string};
   movable?: boolean;
   ping?: boolean;
@@ -106,6 +109,11 @@ function isCaller(value: unknown): boolean {
   return typeof tenant === 'number' && [name, service, passId, user ?? ''].every((one) => typeof one === 'string');
 }
 
+function isUser(value: unknown): boolean {
+  const {name, service, delegated} = value as Record<string, unknown>;
+  return typeof name === 'string' && typeof service === 'string' && typeof delegated === 'boolean';
+}
+
 /** Throws for what is not a frame. */
 export function decode(bytes: Uint8Array): Frame {
   const byte = (at: number) => bytes[at] ?? 0;
@@ -126,6 +134,7 @@ export function decode(bytes: Uint8Array): Frame {
     }
   }
   if (fields.caller !== undefined && !isCaller(fields.caller)) throw new Error('a caller field has the wrong type');
+  if (fields.user !== undefined && !isUser(fields.user)) throw new Error('a user field has the wrong type');
   const call = (byte(4) << 24 | byte(5) << 16 | byte(6) << 8 | byte(7)) >>> 0;
   return {kind, last: (byte(1) & 1) === 1, call, fields, payload: bytes.subarray(end)};
 }

@@ -37,6 +37,7 @@ export class Gateways {
   connections: Connection[] = [];
   name = '';
   id = '';
+  tenant = 0;
   /** Has the agent's name. All others are stand-ins. */
   #named: Connection | undefined;
   readonly #opening = new Set<Connection>();
@@ -272,6 +273,7 @@ export class Gateways {
     if (connection.isOutOfService) this.#moves.restart();
     this.#compareLater();
     if (isNamed) [this.#named, this.name, this.id] = [connection, connection.name, connection.id];
+    this.tenant = connection.tenant;
     const offered = this.owner.connected(connection);
     connection.adopt({
       received: (_, frame) =>

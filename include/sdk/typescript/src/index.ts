@@ -18,6 +18,7 @@ export type {JobAttempt} from './job-attempt.js';
 export type {JobStatus} from './job-protocol.js';
 export type {Job, JobFilter, JobOptions, ResultOptions} from './jobs.js';
 export {Message} from './message.js';
+export type {Metadata, User} from './metadata.js';
 export type {Options} from './options.js';
 export type {Payload} from './payload.js';
 export type {Schema} from './schema.js';

@@ -23,6 +23,8 @@ export interface JobStatus {
   submitted?: Date;
   /** Why the job waits. */
   obstacle?: string;
+  /** The user for whom the job was submitted, such as 'acme/prod/people/ann'. */
+  user?: string;
 }
 
 const WAIT_MS = 20_000;
@@ -135,6 +137,7 @@ export class Answer {
     if (this.text('size')) status.size = number('size');
     if (this.text('submitted')) status.submitted = time('submitted');
     if (this.text('obstacle')) status.obstacle = this.text('obstacle');
+    if (this.text('user')) status.user = this.text('user');
     return status;
   }
 

@@ -8,6 +8,7 @@ import {
   Answer, JobOperation, conversationKey, retryDelayText, seconds, wholeBytes, type JobStatus,
 } from './job-protocol.js';
 import {Message} from './message.js';
+import type {MetadataFields, MetadataOptions} from './metadata.js';
 import type {Payload} from './payload.js';
 
 export interface ResultOptions {
@@ -17,7 +18,7 @@ export interface ResultOptions {
   signal?: AbortSignal;
 }
 
-export interface JobOptions extends ResultOptions,
+export interface JobOptions extends ResultOptions, MetadataOptions,
   Pick<CallOptions, 'conversation' | 'type' | 'priority' | 'parent' | 'traceparent' | 'tracestate'> {
   /** Within a service, one key is one job. Default: a random key. */
   key?: string;
@@ -101,7 +102,7 @@ export class JobClient {
       delay: seconds(options.delayMs), attempt_timeout: seconds(options.attemptTimeoutMs),
       lifetime: seconds(options.lifetimeMs)}, options, wholeBytes(payload, 'the payload of a job', 15));
     operation.hasRandomKey = key !== options.key;
-    return new Job(this, (await this.perform(operation, options, to)).text('id'));
+    return new Job(this, (await this.perform(operation, options, to, this.asking.carriedBy(options))).text('id'));
   }
 
   async* each(filter: JobFilter): AsyncGenerator<JobStatus, void> {
@@ -136,12 +137,14 @@ export class JobClient {
     };
   }
 
-  async perform(operation: JobOperation, options: JobOptions, tracedAs = ''): Promise<Answer> {
+  /** Every repetition of a submission has the same metadata and user, even if its handler has ended meanwhile. */
+  async perform(operation: JobOperation, options: JobOptions, tracedAs = '',
+                carried: MetadataFields = {}): Promise<Answer> {
     const {signal, parent, traceparent, tracestate} = options;
     for (;;) {
       const {payload, timeoutMs, waitMs} = operation.nextCall();
       try {
-        const call = this.asking.call({to: '@sluice/jobs', mode: 'request', tracedAs}, payload,
+        const call = this.asking.call({to: '@sluice/jobs', mode: 'request', tracedAs, carried}, payload,
           {timeoutMs, waitMs, signal, parent, traceparent, tracestate});
         const reply = await call.whole(MOST_PAYLOAD);
         if (!reply) call.end(Kind.cancel);

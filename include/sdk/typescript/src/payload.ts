@@ -17,6 +17,8 @@ export const hasTag = (value: unknown, tag: string) =>
 
 export const isBinary = (value: unknown) => ArrayBuffer.isView(value) || hasTag(value, 'ArrayBuffer');
 
+export const base64Of = (bytes: Uint8Array) => btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+
 /** Big integers become decimal strings. A replacer is slow, so it is used only if necessary. */
 export function jsonOf(value: unknown): string {
   try {

@@ -8,6 +8,7 @@ import {EMPTY, Kind, type Fields} from './frames.js';
 import type {JobAttempt} from './job-attempt.js';
 import {retryDelayText, wholeBytes} from './job-protocol.js';
 import {Message} from './message.js';
+import {encodeMetadata, encodeUser, type MetadataOptions} from './metadata.js';
 import {bytesOf, partsOf, type Payload} from './payload.js';
 import {answer, type Handler} from './service.js';
 
@@ -18,6 +19,9 @@ export interface MessageOptions {
   caller?: string;
   tenant?: number;
   user?: string;
+  /** The user for whom the caller acts, such as 'acme/prod/people/ann'. It replaces `user` in `message.user`. */
+  forUser?: MetadataOptions['forUser'];
+  metadata?: MetadataOptions['metadata'];
   type?: number;
   priority?: number;
   timeoutMs?: number;
@@ -65,6 +69,12 @@ function callerIn({caller: name, tenant = 1, user}: MessageOptions): Fields['cal
   return {name, service, tenant, pass_id: '0'.repeat(16), user};
 }
 
+function userIn({forUser}: MessageOptions, caller: Fields['caller']): Fields['user'] {
+  const parts = encodeUser(forUser ?? '').split('/');
+  if (parts.length > 3) return {name: parts.slice(3).join('/'), service: parts.slice(0, 3).join('/'), delegated: true};
+  return caller?.user ? {name: caller.user, service: caller.service, delegated: false} : undefined;
+}
+
 /** The checkpoint stays in memory, where the test can load it after the handler has ended. */
 function jobIn({job: id, attempt = 1, checkpoint, signal}: MessageOptions): JobAttempt | undefined {
   if (id === undefined) return undefined;
@@ -96,8 +106,10 @@ export function message(payload?: Payload, options: MessageOptions = {}): Input 
   call.number = 2;
   call.priority = priority;
   call.job = jobIn(options);
-  call.fields = {from: sender, caller: callerIn(options), capability, type, traceparent: options.traceparent,
-    tracestate: options.tracestate};
+  call.ownTenant = options.tenant ?? 1;
+  const caller = callerIn(options);
+  call.fields = {from: sender, caller, capability, type, traceparent: options.traceparent,
+    tracestate: options.tracestate, metadata: encodeMetadata(options.metadata ?? {}), user: userIn(options, caller)};
   const frame = {call: call.number, last: false, fields: {}, payload: EMPTY};
   call.take({...frame, kind: Kind.credit, fields: {bytes: Infinity}});
   for (const part of further) call.take({...frame, kind: Kind.part, payload: part});

@@ -1,5 +1,6 @@
 // Builds and recognizes the results of MCP tools.
 import {MOST_PAYLOAD} from './frames.js';
+import {base64Of} from './payload.js';
 import {isRecord} from './schema.js';
 
 type Checks = Record<string, (value: unknown) => boolean>;
@@ -30,7 +31,7 @@ export const errorResult = (text: string, code: number): object =>
   ({content: [textBlock(text)], isError: true, _meta: {'sluice/code': code}});
 
 export function binaryBlock(bytes: Uint8Array, capability: string, mimeType = 'application/octet-stream'): object {
-  const data = btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+  const data = base64Of(bytes);
   const [type] = mimeType.split('/');
   return type === 'image' || type === 'audio' ? {type, data, mimeType} :
     {type: 'resource', resource: {uri: `sluice:${capability}`, mimeType, blob: data}};

@@ -69,13 +69,13 @@ export async function gateway(t) {
 }
 
 /** Without `revision`, the gateway is one of release 0.3.0. */
-export async function open(t, {revision, tenant, others = [], ...options} = {}) {
+export async function open(t, {revision, tenant, metadata, others = [], ...options} = {}) {
   const first = await gateway(t);
   const warnings = [];
   const opening = connect({routers: [first.url, ...others], pass: options.file ? undefined : PASS,
     openTimeoutMs: 50_000, onWarning: (warning) => warnings.push(warning), ...options});
   const peer = await first.accept();
-  const hello = await peer.confirm(Kind.hello, {revision, tenant});
+  const hello = await peer.confirm(Kind.hello, {revision, tenant, metadata});
   const agent = await opening;
   t.after(() => agent.close(0));
   const serve = async (...given) => (await Promise.all([peer.confirm(), agent.serve(...given)]))[0];

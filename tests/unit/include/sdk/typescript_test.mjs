@@ -12,6 +12,7 @@ import './typescript_app_test.mjs';
 import './typescript_callers_test.mjs';
 import './typescript_jobs_test.mjs';
 import './typescript_life_test.mjs';
+import './typescript_metadata_test.mjs';
 import './typescript_rules_test.mjs';
 import './typescript_signatures_test.mjs';
 import './typescript_streams_test.mjs';

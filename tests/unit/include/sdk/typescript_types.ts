@@ -18,6 +18,12 @@ await agent.serve('find', async (message) => {
   agent.post('@log', message, {parent: message, priority: message.priority, lifetimeMs: 5});
   throw new HandlerError(404, (await agent.publish({a: 1})).agents.join());
 });
+await agent.serve('desk', async (message) => {
+  await agent.submit('@mail', '', {metadata: {...message.metadata, step: '2'}, forUser: message.user});
+  // @ts-expect-error: the values are strings
+  await agent.send('@log', '', {metadata: {step: 2}, forUser: 'acme/prod/people/ann'});
+  return fetch('https://agents.example.com/any/orders', {headers: message.headers()});
+});
 try {
   const reply: Message = await agent.request('@count', {a: 1}, {timeoutMs: 5});
   for await (const part of agent.stream(reply.sender)) console.log(part.text.trim());
