@@ -4,6 +4,7 @@
 
 #include <sluice/agent.h>
 #include <sluice/agent_message.hpp>
+#include <sluice/agent_metadata.hpp>
 
 #include <algorithm>
 #include <atomic>
@@ -21,7 +22,7 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_5 {
+inline namespace agent_7 {
 
 class Job;
 
@@ -139,6 +140,10 @@ struct CallOptions {
   std::string traceparent = {};
   bool trace = false;           // Routers record the call's first datagrams for `sluice trace`.
   std::string tracestate = {};  // It is ignored without `traceparent`.
+  // A handler's requests and sends inherit these two, unless they are detached. A value replaces
+  // the inherited one, and an empty map or string means none. Posts can have neither.
+  MetadataOption metadata = {};
+  std::optional<std::string> for_user = {};  // This is SERVICE/NAME, which the pass must cover.
 };
 
 // Lists the subscribers of a record by their ids.
@@ -366,13 +371,13 @@ class Calls {
   explicit Calls(sluice_agent* agent) : agent_(agent) {}
 
  private:
-  friend class agent_5::Job;
+  friend class agent_7::Job;
 
   // Returns the message whose handler runs in this thread, or nullptr.
   static const sluice_message* handled() noexcept { return work_of_this_thread().message; }
 
   static sluice_call call_of(const std::string& to, std::string_view data,
-                             const CallOptions& options) noexcept {
+                             const CallOptions& options) {
     sluice_call call{};
     call.size = sizeof call;
     call.to = to.c_str();
@@ -394,6 +399,14 @@ class Calls {
     if (!options.tracestate.empty()) {
       call.tracestate = options.tracestate.c_str();
       call.flags |= SLUICE_TRACESTATE;
+    }
+    if (options.metadata.is_set()) {
+      call.metadata = options.metadata.c_str();
+      call.flags |= SLUICE_METADATA;
+    }
+    if (options.for_user) {
+      call.for_user = c_string_of(*options.for_user);
+      call.flags |= SLUICE_FOR_USER;
     }
     if (options.trace) call.flags |= SLUICE_TRACE;
     if (options.repeatable) call.flags |= SLUICE_REPEATABLE;
@@ -463,5 +476,5 @@ class Calls {
 };
 
 }  // namespace agent_detail
-}  // namespace agent_5
+}  // namespace agent_7
 }  // namespace sluice

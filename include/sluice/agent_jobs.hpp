@@ -21,7 +21,7 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_5 {
+inline namespace agent_7 {
 
 struct JobOptions {
   // Submissions of one service with the same idempotency key are one job. The default is random.
@@ -39,6 +39,9 @@ struct JobOptions {
   // These two concern only the submission.
   std::chrono::milliseconds timeout = {};
   std::chrono::milliseconds wait = {};  // This limits the wait for sluice-jobs. 0 means 20 s.
+  // These two have the same meaning as in CallOptions, and apply to each attempt.
+  MetadataOption metadata = {};
+  std::optional<std::string> for_user = {};
 };
 
 struct JobStatus {
@@ -112,6 +115,8 @@ class Job {
                        options.conversation, options.type,     options.wait};
     common.traceparent = options.traceparent;
     common.tracestate = options.tracestate;
+    common.metadata = options.metadata;
+    common.for_user = options.for_user;
     const sluice_call call = agent_detail::Calls::call_of(to, data, common);
     sluice_job_options terms{};
     terms.size = sizeof terms;
@@ -179,5 +184,5 @@ class Job {
   std::string id_;
 };
 
-}  // namespace agent_5
+}  // namespace agent_7
 }  // namespace sluice

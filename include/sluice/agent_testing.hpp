@@ -7,6 +7,7 @@
 
 #include <sluice/agent.h>
 #include <sluice/agent_message.hpp>
+#include <sluice/agent_metadata.hpp>
 
 #include <cstddef>
 #include <initializer_list>
@@ -19,7 +20,7 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_5 {
+inline namespace agent_7 {
 
 // Holds what the requester would have received.
 struct TestReply {
@@ -50,6 +51,16 @@ class TestMessage : public Message {
     sluice_error error;
     const char* who = user.empty() ? nullptr : user.c_str();
     if (sluice_test_set_caller(fields_, name.c_str(), tenant, who, &error) != 0) throw Error(error);
+  }
+  void set_metadata(const MetadataOption& metadata) {
+    sluice_error error;
+    if (sluice_test_set_metadata(fields_, metadata.c_str(), &error) != 0) throw Error(error);
+  }
+  // Gives it a delegated user, as SERVICE/NAME. For a signed-in user, use set_caller().
+  void set_user(const std::string& for_user) {
+    sluice_error error;
+    if (sluice_test_set_user(fields_, agent_detail::c_string_of(for_user), &error) != 0)
+      throw Error(error);
   }
   void set_traceparent(const std::string& traceparent) {
     sluice_error error;
@@ -111,5 +122,5 @@ TestReply test_handle(Handler handler, TestMessage&& message) {
   return request.reply();
 }
 
-}  // namespace agent_5
+}  // namespace agent_7
 }  // namespace sluice

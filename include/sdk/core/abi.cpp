@@ -117,6 +117,24 @@ void inherit(const sluice_agent& agent, const Message& parent, CallOptions& call
   }
 }
 
+// A name means another user in another tenant, so a context never crosses between two such agents.
+ContextPtr inherited_context(const sluice_agent& agent, const sluice_call& given) {
+  if ((given.flags & SLUICE_NESTED) == 0 || given.parent == nullptr) return nullptr;
+  const Message& parent = message_of(given.parent);
+  if (parent.is_handled || (parent.caller && parent.caller->tenant != agent.core->tenant()))
+    return nullptr;
+  return context_of(parent);
+}
+
+ContextOptions context_options(const sluice_call& given) noexcept {
+  ContextOptions options;
+  if ((given.flags & SLUICE_METADATA) != 0)
+    options.metadata = given.metadata != nullptr ? given.metadata : "";
+  if ((given.flags & SLUICE_FOR_USER) != 0)
+    options.for_user = given.for_user != nullptr ? given.for_user : "";
+  return options;
+}
+
 // Like prepare(), for all fields of a call but its payload.
 bool prepare(sluice_agent* agent, const sluice_call& given, CallOptions& call,
              sluice_error* error) {
@@ -144,7 +162,9 @@ bool prepare(sluice_agent* agent, const sluice_call& given, CallOptions& call,
   if ((given.flags & SLUICE_NESTED) != 0 && given.parent != nullptr) {
     inherit(*agent, message_of(given.parent), call);
   }
-  return true;
+  if ((given.flags & (SLUICE_NESTED | SLUICE_METADATA | SLUICE_FOR_USER)) == 0) return true;
+  const Status ok = set_context(call, context_options(given), inherited_context(*agent, given));
+  return ok || (tell(error, ok.error()), false);
 }
 
 int post(sluice_agent& agent, const char* to, Bytes data, std::uint16_t type, PostOptions options,
@@ -286,6 +306,10 @@ int sluice_post_call(sluice_agent* agent, const sluice_call* given, sluice_error
     CallOptions call;
     call.flags = SLUICE_ANSWER_WANTED;  // no confirmation
     if (!all || !prepare(agent, *all, call, error)) return kFailed;
+    if (has_explicit_context(call)) {
+      return tell(error, SLUICE_INVALID,
+                  "a post cannot have metadata or a user; use 'send' or 'request' instead");
+    }
     return post(*agent, all->to, bytes_of(all->data, all->data_size), call.type,
                 {.conversation = call.conversation,
                  .priority = call.priority.value_or(SLUICE_NORMAL_PRIORITY),

@@ -82,12 +82,15 @@ int answer(sluice_agent* agent, const sluice_message* request, Bytes bytes, std:
   }
   if (bytes.size() > SLUICE_MAX_MESSAGE_BYTES)
     return tell(error, SLUICE_TOO_LARGE, kOversizedReply);
+  // The last reply ends the handler, even if nobody waits for it any more.
+  const bool is_last = (flags & (SLUICE_PART | SLUICE_LAST | SLUICE_REFUSE)) != SLUICE_PART;
+  if (is_last) message.is_handled.store(true, std::memory_order_relaxed);  // It orders nothing.
   switch (is_made_by_hand(request)
               ? record_reply(message, bytes, flags, code)
               : agent->core->reply(message.id, agent->core->reply_payload(message, bytes), flags,
                                    code)) {
     case ReplyOutcome::kTaken:
-      if ((flags & (SLUICE_PART | SLUICE_LAST | SLUICE_REFUSE)) != SLUICE_PART)
+      if (is_last)
         message.is_answered.store(true, std::memory_order_relaxed);  // see is_open_request()
       return 0;
     case ReplyOutcome::kFull:
@@ -175,6 +178,7 @@ int sluice_requeue(sluice_agent* agent, const sluice_message* request) {
         !is_open_request(message_of(request)) || !agent->core->requeue(request->id))
       return 0;
     message_of(request).is_answered.store(true, std::memory_order_relaxed);
+    message_of(request).is_handled.store(true, std::memory_order_relaxed);
     return 1;
   });
 }
@@ -188,6 +192,9 @@ int sluice_is_cancelled(const sluice_message* request) {
 
 void sluice_done(const sluice_message* message, uint32_t flags) {
   if (message == nullptr) return;
+  // A handler may pass an open request to another thread, which goes on working for it.
+  if ((message->flags & SLUICE_ANSWER_WANTED) == 0 || sluice_is_cancelled(message) != 0)
+    message_of(message).is_handled.store(true, std::memory_order_relaxed);
   const bool is_unanswered =
       message->id != 0 && !message_of(message).is_answered.load(std::memory_order_relaxed);
   if (message_of(message).place == 0 && !is_unanswered) return;

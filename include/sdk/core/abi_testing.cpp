@@ -203,7 +203,8 @@ int sluice_test_set_caller(sluice_message* message, const char* name, uint32_t t
     Message& request = message_of(message);
     request.caller = std::make_shared<const PeerIdentity>(
         name, user == nullptr ? "" : user,
-        std::make_shared<const agent::PassClaims>(std::move(claims)), false, 0);
+        std::make_shared<const agent::PassClaims>(std::move(claims)), false, 0,
+        PeerRelation{.is_of_own_tenant = true});
     store(request.from, id_of_name(name));
     return 0;
   });

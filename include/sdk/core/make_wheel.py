@@ -1,4 +1,4 @@
-"""Packs the Python package and the library into a wheel: make_wheel.py PYPROJECT HEADER LIBRARY WHEEL.
+"""Packs the Python package and the library into a wheel: make_wheel.py PYPROJECT HEADER HEADER LIBRARY WHEEL.
 
 Needs only Python itself, so it works without a network. See PEP 427 for the format."""
 import base64
@@ -26,14 +26,15 @@ def record(name: str, content: bytes) -> str:
     return f"{name},sha256={digest},{len(content)}\n"
 
 
-def main(pyproject: pathlib.Path, header: pathlib.Path, library: pathlib.Path, wheel: pathlib.Path) -> None:
+def main(pyproject: pathlib.Path, header: pathlib.Path, metadata_header: pathlib.Path, library: pathlib.Path,
+         wheel: pathlib.Path) -> None:
     project = tomllib.loads(pyproject.read_text(encoding="utf-8"))["project"]
     _, version, *tags = wheel.stem.split("-")
     if version != project["version"]:
         sys.exit(f"{pyproject} has version {project['version']}, but the library has {version}")
     package = pyproject.parent / "sluice"
     modules = sorted(path for path in package.iterdir() if path.suffix in (".py", ".pyi", ".typed"))
-    files = {f"sluice/{path.name}": path.read_bytes() for path in [*modules, header, library]}
+    files = {f"sluice/{path.name}": path.read_bytes() for path in [*modules, header, metadata_header, library]}
     info = f"{project['name'].replace('-', '_')}-{version}.dist-info"
     readme = (pyproject.parent / project["readme"]).read_text(encoding="utf-8")
     files[f"{info}/METADATA"] = metadata(project, readme).encode()

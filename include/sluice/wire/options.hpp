@@ -23,6 +23,7 @@ enum class OptionKind : std::uint8_t {
   kJob = 6,         // See job_option.hpp.
   kStandIn = 7,     // See stand_in_option.hpp.
   kReplicaTag = 8,  // See replica_tag.hpp.
+  kContext = 9,     // See context_option.hpp.
 };
 
 // This is the layout of kHello and kWelcome, and of the first half of kSeal.

@@ -38,7 +38,7 @@ INDEX = f"{PAGES}/index.md"
 METRICS = f"{PAGES}/generated/metrics.md"
 GATEWAY = f"{PAGES}/protocols/gateway.md"  # explains the gateway's refusals
 ALERTS = "config/deploy/monitoring/prometheus-alerts.yml"  # their texts name commands and keys, too
-C_INTERFACE = (ROOT / "include/sluice/agent.h").read_text(encoding="utf-8")
+C_INTERFACE = "".join(path.read_text(encoding="utf-8") for path in (ROOT / "include/sluice").glob("agent*.h"))
 FOLDERS = ("config", "controlplane", "dataplane", "include", "perf", "scripts", "tests", ".ci")
 SOURCES = ("config", "controlplane", "dataplane", "include", "perf")
 GENERATED = ("node_modules", "__pycache__", "build", "dist")

@@ -83,6 +83,12 @@ void Channels::refresh(std::uint64_t now_ns) {
   options.features &= ~agent_feature::kMustSeal;
   if (own != nullptr && own->seal == Seal::kRequired) options.features |= agent_feature::kMustSeal;
   engine_.sealing().is_readable = vouchers_.is_readable();
+  const std::optional<agent::Pass>& first_pass = session_.identity().pass;
+  const agent::Pass* pass = trust.vouched();
+  if (pass == nullptr && first_pass) pass = &*first_pass;
+  engine_.sealing().claims = pass != nullptr && !pass->claims.act_for.empty()
+                                 ? std::make_shared<const agent::PassClaims>(pass->claims)
+                                 : nullptr;
   engine_.sealing().problem =
       !session_.seals()
           ? "only agents with a pass and without payload-keys can seal (encrypt) calls"
@@ -103,7 +109,12 @@ bool Channels::seal(Datagram& datagram, std::vector<std::byte>& buffer, std::uin
   if (frame.refuses(RefuseReason::kNoKey)) return true;
   SealLink* link = links_.find(e.destination);
   Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
-  if (channel == nullptr) return sends_plaintext(datagram, now_ns);
+  if (channel == nullptr && !sends_plaintext(datagram, now_ns)) return false;
+  // The engine has chosen the context block for an earlier channel, which may be gone.
+  if (datagram.context_bytes != 0 && (channel == nullptr || !channel->caller->is_of_own_tenant()) &&
+      datagram.erase_context())
+    engine_.tally().lose_once(Counter::kDroppedMetadata);
+  if (channel == nullptr) return true;
   link->used_ns = now_ns;
   if (now_ns >= channel->renew_ns || channel->sent >= Channel::kRenewCount ||
       channel->edition != vouchers_.edition()) {

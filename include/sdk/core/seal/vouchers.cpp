@@ -11,7 +11,15 @@ namespace sluice::agentlib {
 namespace {
 
 namespace said {
-enum : std::uint8_t { kVoucher = 1, kInstance, kIncarnation, kFeatures, kChannel, kReadable };
+enum : std::uint8_t {
+  kVoucher = 1,
+  kInstance,
+  kIncarnation,
+  kFeatures,
+  kChannel,
+  kReadable,
+  kContext
+};
 }
 
 std::unexpected<HandshakeError> reject(const char* text, bool lacks_trust = false) {
@@ -48,6 +56,7 @@ std::string VoucherKeeper::introduce(const HandshakeTerms& terms) const {
       .number(said::kFeatures, terms.features)
       .number(said::kChannel, terms.channel)
       .number(said::kReadable, is_readable_ ? 1 : 0)
+      .number(said::kContext, 1)
       .take();
 }
 
@@ -90,6 +99,7 @@ std::expected<Introduction, HandshakeError> VoucherKeeper::check(std::string_vie
   std::string_view voucher;
   std::string_view instance;
   bool is_readable = false;
+  PeerRelation relation{.is_of_own_tenant = envelope.tenant.get() == tenant_};
   HandshakeTerms terms;
   ProtobufReader reader(payload);
   while (const auto field = reader.next()) {
@@ -99,6 +109,7 @@ std::expected<Introduction, HandshakeError> VoucherKeeper::check(std::string_vie
     if (field->number == said::kFeatures) terms.features = static_cast<std::uint32_t>(field->value);
     if (field->number == said::kChannel) terms.channel = static_cast<std::uint32_t>(field->value);
     if (field->number == said::kReadable) is_readable = field->value != 0;
+    if (field->number == said::kContext) relation.reads_context = field->value != 0;
   }
   if (reader.is_damaged()) return reject("the other agent's handshake is malformed");
   const auto claims = check_voucher(voucher, key, envelope.tenant.get(), now_s);
@@ -110,9 +121,9 @@ std::expected<Introduction, HandshakeError> VoucherKeeper::check(std::string_vie
   }
   std::string user = (*claims)->users ? agent::user_of_instance(instance) : std::string();
   const std::uint64_t its_until_s = agent::read_voucher(voucher).value_or(agent::Voucher{}).until_s;
-  return Introduction{std::make_shared<const PeerIdentity>(std::move(name), std::move(user),
-                                                           *claims, is_readable && is_readable_,
-                                                           std::min(until_s_, its_until_s)),
+  return Introduction{std::make_shared<const PeerIdentity>(
+                          std::move(name), std::move(user), *claims, is_readable && is_readable_,
+                          std::min(until_s_, its_until_s), relation),
                       terms};
 }
 

@@ -122,13 +122,13 @@ TEST_F(LibraryCallers, AWeightIsProtectedWhateverItsFunction) {
 
 #if defined(__x86_64__) && defined(__GLIBCXX__) && !defined(_GLIBCXX_DEBUG)
 TEST(LibraryLayout, BelongsToItsInlineNamespace) {
-  namespace api = sluice::agent_5;
+  namespace api = sluice::agent_7;
   const std::array sizes{sizeof(api::Agent),      sizeof(api::agent_detail::Service),
                          sizeof(api::AnyHandler), sizeof(api::CallOptions),
                          sizeof(api::Error),      sizeof(api::Message),
                          sizeof(api::Parts),      sizeof(api::Pending),
                          sizeof(api::Reader),     sizeof(api::Recipients)};
-  EXPECT_EQ(sizes, (std::array<std::size_t, 10>{96, 352, 40, 160, 288, 16, 40, 16, 40, 96}))
+  EXPECT_EQ(sizes, (std::array<std::size_t, 10>{96, 352, 40, 240, 288, 16, 40, 16, 40, 96}))
       << "If this namespace has been released, give the new layout a new one.";
 }
 #endif

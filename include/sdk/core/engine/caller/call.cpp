@@ -49,9 +49,21 @@ void Call::complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t 
 }
 
 void Call::write_options(std::span<std::byte> to) const {
+  if (context) {
+    if (const Outgoing& message = *as<Sending>()->message; !message.trailer.empty()) {
+      store(to.last(sizeof(ContextOption)).data(), context->option_for(message));
+      to = to.first(to.size() - sizeof(ContextOption));
+    }
+  }
   const std::size_t trace_bytes = to.size() - options.header_option.size();
   if (options.trace && trace_bytes != 0) write_trace_options(to.first(trace_bytes), *options.trace);
   std::ranges::copy(options.header_option, to.data() + trace_bytes);
+}
+
+bool Call::settle_trailer(Outgoing& message, std::uint64_t now_ns) {
+  if (!context->settle(message, *peer(), now_ns)) return false;
+  message.option_bytes = static_cast<std::uint8_t>(option_bytes(!message.trailer.empty()));
+  return true;
 }
 
 sluice_delivered was_delivered(const Call& call) noexcept {

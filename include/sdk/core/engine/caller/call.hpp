@@ -13,6 +13,7 @@
 
 #include "sdk/core/engine/caller/call_options.hpp"
 #include "sdk/core/engine/caller/callee.hpp"
+#include "sdk/core/engine/caller/context_block.hpp"
 #include "sdk/core/engine/caller/fan_out.hpp"
 #include "sdk/core/engine/caller/replica_selection.hpp"
 #include "sdk/core/engine/caller/runs.hpp"
@@ -103,7 +104,8 @@ struct Call final : MessageSource, Timed, InBlock {
       state;
   Attempts attempts;
   Run run;  // how many more requests may follow this one to its replica without an offer
-  std::unique_ptr<Upload> upload;  // is null unless the request is a stream
+  std::unique_ptr<Upload> upload;         // is null unless the request is a stream
+  std::unique_ptr<ContextBlock> context;  // is null unless the call has metadata or a user to send
   // The deadline before the parent's was applied. For a post to all replicas, it is the deadline of
   // the child calls.
   std::uint64_t own_deadline_ns = kNever;
@@ -161,8 +163,9 @@ struct Call final : MessageSource, Timed, InBlock {
     return options.priority.value_or(SLUICE_NORMAL_PRIORITY);
   }
   // Returns the size of the header options in the first fragment.
-  std::uint32_t option_bytes() const noexcept {
-    const auto given = static_cast<std::uint32_t>(options.header_option.size());
+  std::uint32_t option_bytes(bool with_context = false) const noexcept {
+    const auto given = static_cast<std::uint32_t>(options.header_option.size() +
+                                                  (with_context ? sizeof(ContextOption) : 0));
     return given +
            (options.trace ? trace_option_bytes(*options.trace, kMaxOptionBytes - given) : 0);
   }
@@ -190,8 +193,10 @@ struct Call final : MessageSource, Timed, InBlock {
   // flag in plaintext. It also updates Attempts::queued_ns. At the first fragment, it stores the
   // transfer number and registers the call with the peer, so that replies find it.
   void complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) override;
-  // Writes the trace context, followed by CallOptions::header_option.
+  // Writes the trace context, CallOptions::header_option, and the option for the context block.
   void write_options(std::span<std::byte> to) const override;
+  // Asks the ContextBlock, and adjusts the size of the options.
+  bool settle_trailer(Outgoing& message, std::uint64_t now_ns) override;
 };
 
 // Returns whether the message has reached a receiver in the current attempt.

@@ -3,10 +3,12 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "sdk/core/engine/common/record_batch.hpp"
 #include "sluice/base/expression.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/wire/context_option.hpp"
 
 namespace sluice::agentlib {
 
@@ -17,8 +19,39 @@ bool is_consistent(const CallOptions& options) noexcept {
   const std::size_t max_batch = options.is_ordered ? BatchedRecord::kMaxPerBatch : 1;
   if (options.batch_size == 0 || options.batch_size > max_batch) return false;
   const std::size_t bytes = options.header_option.size();
+  if (options.context &&
+      (options.is_post || options.is_ordered || bytes + sizeof(ContextOption) > kMaxOptionBytes))
+    return false;
   return bytes == 0 || (bytes <= kMaxOptionBytes && bytes % kHeaderUnitBytes == 0 &&
                         !options.to.all && (options.flags & SLUICE_REPEATABLE) == 0);
+}
+
+Status set_context(CallOptions& options, const ContextOptions& given, ContextPtr inherited) {
+  options.flags &= ~std::uint32_t{SLUICE_METADATA | SLUICE_FOR_USER};
+  options.context = std::move(inherited);
+  if (!given.metadata && !given.for_user) return {};
+  CallContext context = options.context ? *options.context : CallContext();
+  if (given.metadata) {
+    auto metadata = Baggage::parse(*given.metadata);
+    if (!metadata) return std::unexpected(metadata.error());
+    context.metadata = *std::move(metadata);
+    options.flags |= SLUICE_METADATA;
+  }
+  if (given.for_user) {
+    auto user = User::parse(*given.for_user);
+    if (!user) return std::unexpected(user.error());
+    context.user = *std::move(user);
+    options.flags |= SLUICE_FOR_USER;
+  }
+  const bool is_empty = context.metadata.empty() && !context.user;
+  options.context = is_empty ? nullptr : std::make_shared<const CallContext>(std::move(context));
+  return {};
+}
+
+bool has_explicit_context(const CallOptions& options) noexcept {
+  return options.context &&
+         (((options.flags & SLUICE_METADATA) != 0 && !options.context->metadata.empty()) ||
+          ((options.flags & SLUICE_FOR_USER) != 0 && options.context->user));
 }
 
 Result<CallOptions> options_for(std::string_view destination) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <string_view>
 
+#include "sdk/core/engine/common/call_context.hpp"
 #include "sdk/core/engine/common/events.hpp"
 #include "sdk/core/engine/common/timers.hpp"
 #include "sluice/base/result.hpp"
@@ -131,10 +132,27 @@ struct CallOptions {
   const RetryPolicy* retry = &kDefaultRetryPolicy;  // must not be null
   CallObserver* observer = nullptr;                 // If set, it gets the call's progress events.
   Counted memory = {};  // The submitter can count the payload with this.
+  // The metadata and user; see set_context(). The engine never takes them from `parent`. With the
+  // flag SLUICE_METADATA or SLUICE_FOR_USER, the call fails if the agent must not send that value.
+  // Without it, the value is omitted. Posts and ordered messages cannot have a context.
+  ContextPtr context = nullptr;
 };
 
-// Returns whether the preconditions of `is_ordered`, `batch_size` and `header_option` hold.
-// Submitting a call asserts this.
+// The values that a submitter sets explicitly. Each replaces the inherited value, even if empty.
+struct ContextOptions {
+  std::optional<std::string_view> metadata = std::nullopt;  // W3C Baggage
+  std::optional<std::string_view> for_user = std::nullopt;  // SERVICE/NAME
+};
+
+// Sets CallOptions::context and its two flags. `inherited` comes from context_of() or
+// parse_context(), and may be null. Errors: kInvalidArgument, with a text for users.
+Status set_context(CallOptions& options, const ContextOptions& given, ContextPtr inherited);
+
+// Returns whether the submitter has explicitly set metadata or a user that is not empty.
+bool has_explicit_context(const CallOptions& options) noexcept;
+
+// Returns whether the preconditions of `is_ordered`, `batch_size`, `header_option` and `context`
+// hold. Submitting a call asserts this.
 bool is_consistent(const CallOptions& options) noexcept;
 
 // Parses a destination: an agent's name or id, "@ADDRESS" for one replica, or "*ADDRESS" for all.

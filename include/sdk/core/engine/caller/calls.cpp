@@ -49,6 +49,11 @@ std::uint64_t Calls::submit(CallOptions&& options, std::uint64_t now_ns,
     deadline_ns = std::min(deadline_ns, parent->deadline_ns);
   }
   if (!inputs_.options.sends_options) added.options.trace.reset();
+  if (added.options.context && !denial_) {
+    auto context = ContextBlock::create(added.options, inputs_.sealing, tally_);
+    if (!context) return fail(added, std::move(context.error()), now_ns), id;
+    added.context = std::move(*context);
+  }
   if (denial_) {
     fail(added, *denial_, now_ns);
   } else if (added.options.expression.empty()) {
@@ -131,6 +136,7 @@ void Calls::begin(Call& call, std::uint64_t now_ns) {
                 now_ns);
   }
   *call.offer() = {.is_direct = is_direct};
+  if (is_direct && call.context) call.context->note_dropped();  // Encryption has been turned off.
   offers_.open().add(call);
   if (!is_direct || given.payload.size() <= transport_.size_limit().fragment_bytes())
     return offer(call, now_ns);
@@ -233,6 +239,7 @@ void Calls::add_child(Call& call, Peer& member, std::uint64_t now_ns) {
                   .is_post = given.is_post,
                   .capability = given.capability,
                   .trace = given.trace}));
+  if (call.context) one.context = std::make_unique<ContextBlock>(*call.context);
   one.collector = given.is_post ? 0 : call.id;
   one.attempts.first_ns = now_ns;
   reply.child = one.id;
@@ -256,11 +263,12 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   message->type = call.options.type;
   message->priority = call.priority();
   records_.prepare(call, peer, *message);
-  message->option_bytes = static_cast<std::uint8_t>(call.option_bytes());
+  message->option_bytes = static_cast<std::uint8_t>(call.option_bytes(call.context != nullptr));
   message->is_recorded = call.has(SLUICE_TRACE);
   const Payload& compressed = call.options.compressed;
   message->payload =
       (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();
+  if (call.context) call.context->attach(*message);
   message->source = &call;
   message->key = call.routing_key(peer.id());
   if (call.upload) {

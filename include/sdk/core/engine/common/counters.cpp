@@ -50,6 +50,9 @@ constexpr CounterRow kCounterRows[] = {
      "queued records that may have missed subscribers because a control plane did not answer"},
     {"subscription_gaps",
      "interruptions of this agent's subscriptions, during which records may have been lost"},
+    {"dropped_metadata",
+     "calls sent without their metadata and user because the receiver has an older library, is in "
+     "another tenant or does not encrypt (later ones are only counted)"},
 };
 static_assert(std::size(kCounterRows) == std::to_underlying(Counter::kCount));
 

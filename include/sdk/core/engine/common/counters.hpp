@@ -51,6 +51,7 @@ enum class Counter : std::uint8_t {
   kDroppedRecords,
   kPublishedPartly,
   kSubscriptionGaps,
+  kDroppedMetadata,
   kCount,
 };
 
@@ -73,6 +74,10 @@ class Counters {
     count(counter, times);
     unreported_[std::to_underlying(counter)] += times;
     has_unreported_ = has_unreported_ || times != 0;
+  }
+  // Like lose(), but the program is warned only of the first loss of this kind.
+  void lose_once(Counter counter) noexcept {
+    (*this)[counter] == 0 ? lose(counter) : count(counter);
   }
   // Counts a failed call.
   void fail(sluice_reason reason) noexcept { ++failed_[reason]; }

@@ -4,9 +4,12 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <optional>
+#include <utility>
 
 #include "sdk/core/engine/common/message.hpp"
+#include "sluice/wire/context_option.hpp"
 #include "sluice/wire/envelope.hpp"
 #include "sluice/wire/frame_writers.hpp"
 
@@ -26,6 +29,19 @@ struct Datagram {
   std::size_t head_bytes = sizeof(Head);
   Bytes body;
   bool alone = false;  // the kernel must not join it with others: see path.hpp
+  // So many bytes at the end of the body belong to a context block, and may be the last ones of it.
+  bool ends_context = false;
+  std::uint16_t context_bytes = 0;
+
+  // Overwrites those bytes with zeros, for a datagram that does not travel in a channel within the
+  // tenant. The message keeps its size, and its receiver discards the block. Returns
+  // `ends_context`.
+  bool erase_context() const noexcept {
+    // Such a body is always a copy in a buffer of the FrameWriter.
+    if (context_bytes != 0)
+      std::memset(const_cast<std::byte*>(body.last(context_bytes).data()), 0, context_bytes);
+    return ends_context;
+  }
 };
 static_assert(sizeof(Datagram::Head) == kEnvelopeBytes + agent_frame::kHeaderBytes);
 
@@ -38,8 +54,13 @@ struct Received {
   std::optional<TraceContext> trace() const {
     return header.size() > kEnvelopeBytes ? find_trace(header) : std::nullopt;
   }
+  // Returns whether the datagram has options other than the seal of its channel.
+  bool has_options() const noexcept {
+    if (header.size() != kEnvelopeBytes + sizeof(SealOption)) return header.size() > kEnvelopeBytes;
+    return header[kEnvelopeBytes] != std::byte{std::to_underlying(OptionKind::kSeal)};
+  }
   void copy_options_to(Message& message) const {
-    if (header.size() <= kEnvelopeBytes) return;
+    if (!has_options()) return;
     message.trace = find_trace(header);
     if (const auto job = find_job(header)) message.job = std::make_unique<JobOption>(*job);
   }

@@ -25,6 +25,7 @@ namespace sluice::agentlib {
 using Bytes = std::span<const std::byte>;
 
 class PeerIdentity;
+struct CallContext;
 struct Message;
 
 // When a message gets its handler: see turns.hpp.
@@ -63,9 +64,12 @@ struct Message : sluice_message {
   // The handler's latest reply, or one of its checkpoints, was too large. Any thread may set these.
   std::atomic<bool> has_oversized_reply = false;
   std::atomic<bool> has_oversized_checkpoint = false;
+  // Its handler has ended, so later calls do not inherit its context. Any thread may set this.
+  std::atomic<bool> is_handled = false;
   std::optional<TraceContext> trace;
-  std::unique_ptr<const JobOption> job;  // is null unless this is an attempt of a job
-  std::atomic<std::uint32_t> lends = 0;  // further owners: see Payload::lend()
+  std::shared_ptr<const CallContext> context;  // Read it through call_context.hpp.
+  std::unique_ptr<const JobOption> job;        // is null unless this is an attempt of a job
+  std::atomic<std::uint32_t> lends = 0;        // further owners: see Payload::lend()
 
   std::byte* bytes() noexcept { return reinterpret_cast<std::byte*>(this + 1); }
   std::uint64_t slot_address() const noexcept { return function != 0 ? function : sent_to; }

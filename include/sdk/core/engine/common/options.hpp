@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -14,6 +15,10 @@
 #include "sluice/base/ids.hpp"
 #include "sluice/hash/siphash.hpp"
 #include "sluice/wire/frame.hpp"
+
+namespace sluice::agent {
+struct PassClaims;
+}
 
 namespace sluice::agentlib {
 
@@ -112,6 +117,8 @@ struct SealState {
   // Error texts quote the service of the agent's pass, and why the agent cannot encrypt.
   std::string service;
   std::string problem;
+  // The claims of the agent's pass. They are null unless it may act for users.
+  std::shared_ptr<const agent::PassClaims> claims;
 };
 
 // What the engine is told from outside. The caller and the server can only read it.

@@ -114,6 +114,7 @@ void StreamReceiver::deliver_joined(Request& request) {
   const std::uint64_t deadline_ns = first.deadline_ns;
   const std::uint32_t type = first.type;
   const Rank turn = first.turn;
+  std::shared_ptr<const CallContext> context = first.context;
   MessagePtr whole =
       input.bytes <= SLUICE_MAX_MESSAGE_BYTES ? requests_.joiner().join(input) : nullptr;
   if (!whole) {
@@ -126,6 +127,7 @@ void StreamReceiver::deliver_joined(Request& request) {
   whole->type = type;
   whole->priority = request.priority;
   whole->trace = request.trace;
+  if (whole->caller) whole->context = std::move(context);  // No chunk was plaintext.
   whole->turn = turn;
   whole->part = 0;
   whole->id = request.wants_reply ? id : 0;

@@ -136,6 +136,7 @@ void FrameWriter::write_fragment(Peer& peer, const Sender::Piece& fragment, Data
   if (fragment.is_repeated) tally_.count(Counter::kResent);
   write_head(out, peer.id(), message.kind, &peer, now_ns);
   out.body = fill_frame(peer, fragment, FragmentWriter(out.head.frame), now_ns);
+  if (fragment.bytes.to > message.payload.size()) mark_context(fragment, out);
   out.alone = !peer.sender().path().may_join();
   Envelope& e = out.head.envelope;
   e.set_class_and_lifetime(message.priority, 0);
@@ -160,12 +161,35 @@ Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& fragment, Fragmen
   frame.set_packet(fragment.packet);
   frame.set_transfer(message.transfer);
   frame.set_offset(fragment.bytes.from);
-  frame.set_message_bytes(message.payload.size());
+  frame.set_message_bytes(message.size());
   frame.set_chunk_number(message.part);
   if (message.source != nullptr)
     message.source->complete_frame(frame, fragment.is_repeated, now_ns);
+  if (fragment.bytes.to > message.payload.size()) return copy_with_trailer(fragment);
   return message.payload.bytes().subspan(fragment.bytes.from,
                                          fragment.bytes.to - fragment.bytes.from);
+}
+
+// The payload is not adjacent to its trailer, and Datagram::erase_context() may change the copy.
+Bytes FrameWriter::copy_with_trailer(const Sender::Piece& fragment) {
+  const Outgoing& message = *fragment.message;
+  const auto [from, to] = fragment.bytes;
+  const Bytes head = message.payload.bytes().subspan(std::min(from, message.payload.size()));
+  const Bytes tail =
+      message.trailer.first(to - message.payload.size()).last(to - from - head.size());
+  std::byte* body = buffers_.emplace_back(make_block(to - from)).get();
+  std::ranges::copy(tail, std::ranges::copy(head, body).out);
+  return {body, to - from};
+}
+
+void FrameWriter::mark_context(const Sender::Piece& fragment, Datagram& out) {
+  const auto [from, to] = fragment.bytes;
+  const std::uint32_t first = std::max(from, fragment.message->block_offset());
+  out.context_bytes = static_cast<std::uint16_t>(to - first);
+  out.ends_context = to == fragment.message->size() && !fragment.is_repeated;
+  // The Channels decide about the datagram only while encryption is on.
+  if (inputs_.sealing.mode == Seal::kOff && out.erase_context())
+    tally_.lose_once(Counter::kDroppedMetadata);
 }
 
 // The options lie between the envelope and the frame, so the frame and the payload are copied.

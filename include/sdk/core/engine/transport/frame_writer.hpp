@@ -68,8 +68,12 @@ class FrameWriter {
                       std::uint64_t now_ns);
   // Writes the frame fields that describe the fragment, lets the MessageSource add its own, and
   // returns the fragment's payload.
-  static Bytes fill_frame(Peer& peer, const Sender::Piece& fragment, FragmentWriter frame,
-                          std::uint64_t now_ns);
+  Bytes fill_frame(Peer& peer, const Sender::Piece& fragment, FragmentWriter frame,
+                   std::uint64_t now_ns);
+  // These two are for a fragment that extends beyond its message's payload. The first returns its
+  // bytes, and the second tells the datagram which of them are the context block.
+  Bytes copy_with_trailer(const Sender::Piece& fragment);
+  void mark_context(const Sender::Piece& fragment, Datagram& out);
   // Appends further small messages to the datagram that contains `first`, if the router's terms
   // allow that. It also requests those terms.
   void coalesce(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns);

@@ -2,6 +2,7 @@
 // originator. One thread.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -18,6 +19,8 @@
 
 namespace sluice::agentlib {
 
+struct Outgoing;
+
 // The originator of a message. It supplies the header fields that the transport does not interpret.
 class MessageSource {
  public:
@@ -25,6 +28,9 @@ class MessageSource {
   virtual void complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) = 0;
   // Writes the Outgoing::option_bytes of header options that precede the first fragment.
   virtual void write_options(std::span<std::byte> to) const = 0;
+  // Is called for a message with a trailer before the first fragment goes to a process, and may
+  // remove the trailer. If it returns false, the message waits and the question is repeated.
+  virtual bool settle_trailer(Outgoing& /*message*/, std::uint64_t /*now_ns*/) { return true; }
 
  protected:
   ~MessageSource() = default;
@@ -41,11 +47,20 @@ struct Outgoing : InBlock {
   bool is_ordered = false;  // The receiver releases it after the earlier ones of its sequence().
   std::uint32_t part = 0;
   Payload payload;
-  std::uint64_t transfer = 0;  // set by the Sender, except for replies, parts and cancellations
+  // The context block follows the payload as a part of the message. Its bytes belong to `source`.
+  Bytes trailer;
+  bool isolates_trailer = false;  // Routers can read the fragments, so the block starts a new one.
+  std::uint64_t transfer = 0;     // set by the Sender, except for replies, parts and cancellations
   MessageSource* source = nullptr;  // is null for replies, parts and cancellations
   std::uint64_t key = 0;            // routing key
   Counted memory;                   // of a reply or part
 
+  // Returns the size of the message on the wire.
+  std::uint32_t size() const noexcept {
+    return payload.size() + static_cast<std::uint32_t>(trailer.size());
+  }
+  // Returns where the block begins. Before that, an empty payload has one filler byte.
+  std::uint32_t block_offset() const noexcept { return std::max(payload.size(), 1U); }
   bool is_numbered() const noexcept {
     return kind == FrameKind::kPiece && (flags & (frame_flag::kReply | frame_flag::kPart)) == 0;
   }
@@ -59,7 +74,7 @@ struct Outgoing : InBlock {
   }
   // Returns whether it is a chunk that can share a datagram with others, such as a token.
   bool is_small_chunk() const noexcept { return is_chunk() && payload.size() < PathSize::kLeast; }
-  bool has_bytes_to_send() const noexcept { return !lost.empty() || next < payload.size(); }
+  bool has_bytes_to_send() const noexcept { return !lost.empty() || next < size(); }
   // Returns whether the receiver has repeatedly lacked capacity for this reply or chunk. It then
   // gets only one short fragment at a time, until one is acknowledged.
   bool is_stalled() const noexcept { return holds >= 3 && !is_numbered(); }
@@ -78,9 +93,7 @@ struct Outgoing : InBlock {
     return offset == 0 ? option_bytes : 0;
   }
   // Whether the other agent certainly does not have the whole message.
-  bool is_certainly_missing() const noexcept {
-    return !begun || next < payload.size() || denied == sent;
-  }
+  bool is_certainly_missing() const noexcept { return !begun || next < size() || denied == sent; }
 
   // Large messages take turns, and each occupies its full size at the receiver from the start.
   bool needs_reservation() const noexcept {

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "sdk/core/engine/common/call_context.hpp"
 #include "sdk/core/engine/common/compression.hpp"
 
 namespace sluice::agentlib {
@@ -23,13 +24,23 @@ bool is_compressed(const Received& in) noexcept {
   return (in.envelope.flags & message_flag::kCompressed) != 0;
 }
 
+// Reads the options of a message's first fragment. Returns the one for the context block, if any.
+std::optional<ContextOption> read_options(const Received& in, FragmentView frame,
+                                          Message& message) {
+  if (!in.has_options() || frame.offset() != 0 || !frame.starts_transfer()) return std::nullopt;
+  in.copy_options_to(message);
+  return find_context(in.header);
+}
+
 }  // namespace
 
 Assembled Reassembler::begin(const Received& in, FragmentView frame, bool has_room,
                              std::uint64_t now_ns) {
   const Bytes fragment = in.payload.subspan(sizeof(Frame));
   const std::uint32_t size = frame.message_bytes();
-  if (size > SLUICE_MAX_MESSAGE_BYTES || size > memory_.limit())
+  // A context block does not count, and only the first fragment states whether there is one.
+  if (size > max_payload_bytes() && (in.caller == nullptr || !frame.starts_transfer() ||
+                                     size > max_payload_bytes() + kMaxContextBlockBytes))
     return {nullptr, RefuseReason::kTooLarge};
   const bool may_begin = has_room && partial_.size() < 2 * TransferWindow::kTransfers;
   MessagePtr message = may_begin ? Message::create(size) : nullptr;
@@ -38,10 +49,10 @@ Assembled Reassembler::begin(const Received& in, FragmentView frame, bool has_ro
   store(message->from, in.envelope.source);
   if (identity_) message->caller = identity_;
   message->type = frame.message_type();
-  if (frame.starts_transfer() && frame.offset() == 0) in.copy_options_to(*message);
+  const std::optional<ContextOption> context = read_options(in, frame, *message);
   copy_bytes(fragment, message->bytes() + frame.offset());
   if (fragment.size() == size) {
-    const RefuseReason refused = is_compressed(in) ? decompress(message) : RefuseReason::kNone;
+    const RefuseReason refused = unpack(message, in, context);
     if (refused == RefuseReason::kNone) return {std::move(message)};
     memory_.release(size);
     return {nullptr, refused};
@@ -49,7 +60,8 @@ Assembled Reassembler::begin(const Received& in, FragmentView frame, bool has_ro
   Incoming& added = partial_.emplace_back(Incoming{.transfer = frame.transfer(),
                                                    .part = part_of(frame),
                                                    .is_reply = frame.is_reply(),
-                                                   .last_ns = now_ns});
+                                                   .last_ns = now_ns,
+                                                   .context = context});
   added.message = std::move(message);
   added.have.add(range_of(frame, fragment));
   return {};
@@ -65,11 +77,11 @@ Assembled Reassembler::extend(Incoming& incoming, const Received& in, FragmentVi
       !incoming.have.add(range_of(frame, fragment)))
     return {nullptr, RefuseReason::kAbandoned};
   copy_bytes(fragment, message->bytes() + frame.offset());
-  if (frame.offset() == 0 && frame.starts_transfer()) in.copy_options_to(*message);
+  if (const auto context = read_options(in, frame, *message)) incoming.context = context;
   if (in.caller == nullptr) message->caller.reset();
   incoming.last_ns = now_ns;
   if (!incoming.have.covers(size)) return {};
-  const RefuseReason refused = is_compressed(in) ? decompress(message) : RefuseReason::kNone;
+  const RefuseReason refused = unpack(message, in, incoming.context);
   if (refused == RefuseReason::kBusy) return {nullptr, refused};  // The last fragment comes again.
   if (refused != RefuseReason::kNone) memory_.release(size);
   MessagePtr whole = std::move(message);
@@ -77,13 +89,32 @@ Assembled Reassembler::extend(Incoming& incoming, const Received& in, FragmentVi
   return {refused == RefuseReason::kNone ? std::move(whole) : nullptr, refused};
 }
 
-RefuseReason Reassembler::decompress(MessagePtr& message) {
-  const Bytes compressed(message->bytes(), message->size);
+RefuseReason Reassembler::unpack(MessagePtr& message, const Received& in,
+                                 const std::optional<ContextOption>& context) {
+  const std::size_t size = message->size;
+  if (context && !context->describes(size)) return RefuseReason::kDamaged;
+  const std::size_t payload_bytes = context ? context->payload_bytes.get() : size;
+  if (payload_bytes > max_payload_bytes()) return RefuseReason::kTooLarge;
+  if (!context) return is_compressed(in) ? decompress(message, size) : RefuseReason::kNone;
+  ContextPtr verified = read_context_block(
+      Bytes(message->bytes(), size).last(context->block_bytes.get()), message->caller.get());
+  if (is_compressed(in)) {
+    const RefuseReason refused = decompress(message, payload_bytes);
+    if (refused != RefuseReason::kNone) return refused;
+  } else {
+    memory_.release(size - payload_bytes);
+    message->size = payload_bytes;
+    message->bytes()[payload_bytes] = std::byte{0};
+  }
+  message->context = std::move(verified);
+  return RefuseReason::kNone;
+}
+
+RefuseReason Reassembler::decompress(MessagePtr& message, std::size_t compressed_bytes) {
+  const Bytes compressed(message->bytes(), compressed_bytes);
   const auto size = expanded_size(compressed);
   if (!size) return RefuseReason::kDamaged;
-  if (*size > SLUICE_MAX_MESSAGE_BYTES || *size > memory_.limit()) {
-    return RefuseReason::kTooLarge;
-  }
+  if (*size > max_payload_bytes()) return RefuseReason::kTooLarge;
   MessagePtr plain = memory_.used() + *size <= memory_.limit() ? Message::create(*size) : nullptr;
   if (!plain) return RefuseReason::kBusy;
   if (!expand(compressed, {plain->bytes(), plain->size})) return RefuseReason::kDamaged;

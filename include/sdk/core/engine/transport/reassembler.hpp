@@ -1,6 +1,6 @@
-// Reassembles the messages of one peer from their fragments, and decompresses them. It
-// also remembers which transfers have ended, so that none is delivered twice. A message counts
-// against the memory budget from its first fragment on. Has no clock; one thread.
+// Reassembles the messages of one peer from their fragments, removes their context blocks and
+// decompresses them. It also remembers which transfers have ended, so that none is delivered twice.
+// A message counts against the memory budget from its first fragment on. Has no clock; one thread.
 #pragma once
 
 #include <algorithm>
@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <vector>
 
 #include "sdk/core/engine/common/datagram.hpp"
@@ -26,6 +27,7 @@ struct Incoming {
   MessagePtr message;         // has the full size, and is filled as fragments arrive
   Ranges have;                // the bytes that have arrived
   std::uint64_t last_ns = 0;  // when the latest fragment arrived
+  std::optional<ContextOption> context = std::nullopt;  // from the first fragment
 };
 
 // The result of adding a fragment. If neither field is set, more fragments are needed.
@@ -124,9 +126,15 @@ class Reassembler {
   // removes the message's identity.
   Assembled extend(Incoming& incoming, const Received& in, FragmentView frame, bool rejects_mixed,
                    std::uint64_t now_ns);
-  // Replaces a compressed message by its content, and adjusts the memory budget. Returns kNone, or
-  // else kDamaged, kTooLarge, or kBusy if memory is short.
-  RefuseReason decompress(MessagePtr& message);
+  // Reduces a complete message to its payload, and adjusts the memory budget. Returns kNone, or
+  // else kDamaged, kTooLarge, or kBusy if memory is short. After these, the message is unchanged.
+  RefuseReason unpack(MessagePtr& message, const Received& in,
+                      const std::optional<ContextOption>& context);
+  // Like unpack(), for a message that begins with so many compressed bytes.
+  RefuseReason decompress(MessagePtr& message, std::size_t compressed_bytes);
+  std::uint64_t max_payload_bytes() const noexcept {
+    return std::min<std::uint64_t>(SLUICE_MAX_MESSAGE_BYTES, memory_.limit());
+  }
 
   MemoryBudget& memory_;
   const std::shared_ptr<const PeerIdentity>& identity_;

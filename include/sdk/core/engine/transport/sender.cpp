@@ -162,13 +162,23 @@ inline bool Sender::waits_for_more_chunks(std::uint64_t now_ns) noexcept {
   return true;
 }
 
+// The size of a message must not change once a process has some of it, so the trailer is settled
+// before that. Returns true if the message is held until its source can decide.
+[[gnu::noinline]] bool Sender::awaits_trailer(Outgoing& message, std::uint64_t now_ns) {
+  constexpr std::uint64_t kRetryNs = 10 * kNsPerMs;
+  if (message.sent != 0 || message.source->settle_trailer(message, now_ns)) return false;
+  hold(message, kRetryNs, now_ns);
+  return true;
+}
+
 // Returns nullopt if all bytes were sent, or if the message must wait for its sequence.
 inline std::optional<Range> Sender::pop_unsent(Outgoing& message, std::uint32_t most) {
-  if (message.begun && message.sent != 0 && message.next == message.payload.size())
-    return std::nullopt;
+  std::uint32_t end = message.size();
+  if (message.begun && message.sent != 0 && message.next == end) return std::nullopt;
+  if (message.isolates_trailer && message.next < message.block_offset())
+    end = std::min(end, message.block_offset());
   const std::uint32_t room = most - message.options_at(message.next);
-  const Range piece{message.next,
-                    message.next + std::min(message.payload.size() - message.next, room)};
+  const Range piece{message.next, message.next + std::min(end - message.next, room)};
   if (message.is_ordered) {
     const bool is_last = piece.to == message.payload.size();
     if (message.is_leader) {
@@ -215,6 +225,7 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
       hold_part(message, now_ns);  // It would be refused too.
       continue;
     }
+    if (!message.trailer.empty() && awaits_trailer(message, now_ns)) continue;
     if (const auto piece = pop_unsent(message, most))
       return send(message, *piece, is_follower, now_ns);
   }

@@ -212,6 +212,7 @@ class Sender {
   std::uint32_t count_thin_streams() const;
   void queue(Outgoing& message);
   std::optional<Range> pop_unsent(Outgoing& message, std::uint32_t most);
+  bool awaits_trailer(Outgoing& message, std::uint64_t now_ns);
   void begin_waiting();
   bool pass_lane(Outgoing& message, bool is_last_piece);
   void leave_lane(Outgoing& message);
@@ -245,7 +246,7 @@ class Sender {
   void end_hold(Outgoing& message);
   void go_on_after(const Outgoing& part);
   bool is_complete(const Outgoing& m) const noexcept {
-    return m.begun && m.in_flight == m.short_probes && m.lost.empty() && m.next == m.payload.size();
+    return m.begun && m.in_flight == m.short_probes && m.lost.empty() && m.next == m.size();
   }
 
   std::vector<std::unique_ptr<Outgoing>> messages_;
