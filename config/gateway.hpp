@@ -74,6 +74,7 @@ struct Gateway {
   std::string certificate;  // paths; both empty: no TLS
   std::string key;
   std::vector<std::string> origins;
+  std::vector<std::string> metadata_headers;  // The names may be in any case.
   bool behind_proxy = false;
   bool insecure = false;
   std::string router = "/run/sluice/local/gateway";

@@ -12,6 +12,7 @@
 #include "config/schema/table_gateway.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/misleading_text.hpp"
+#include "sluice/base/text.hpp"
 
 namespace sluice::config {
 namespace gateway_file {
@@ -88,6 +89,16 @@ void check_sign_in(const Node& document, Report& report, const GatewaySignIn& si
   }
 }
 
+// Returns why a header must not become metadata, or an empty text.
+std::string_view flaw_of_metadata_header(std::string_view header) {
+  const std::string name = lower_case(header);
+  if (name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") != std::string::npos)
+    return "must be the name of one header, such as x-request-id";
+  if (name == "authorization" || name == "proxy-authorization" || name == "cookie")
+    return "contains credentials, which must not spread to other services as metadata";
+  return name.starts_with("sluice-") ? "is reserved, like all headers that begin with Sluice-" : "";
+}
+
 void complete(const Node& document, Report& report, Gateway& gateway) {
   const auto wrong = [&](const char* key, std::string message) {
     report.add(mark_of(document, {"gateway", key}), text_of({"gateway", key}), std::move(message));
@@ -118,6 +129,10 @@ void complete(const Node& document, Report& report, Gateway& gateway) {
     if (path_of(std::string_view(origin).substr(0, origin.size() - wildcard), true) == "") continue;
     wrong("origins",
           config::cited(origin) + " must be like https://app.example.com, without a path");
+  }
+  for (const std::string& header : gateway.metadata_headers) {
+    if (const std::string_view flaw = flaw_of_metadata_header(header); !flaw.empty())
+      wrong("metadata-headers", (config::cited(header) + ' ').append(flaw));
   }
   if (gateway.metrics_listen == gateway.listen) wrong("metrics-listen", "is the same as listen");
   check_sign_in(document, report, gateway.sign_in);

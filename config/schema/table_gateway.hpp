@@ -218,6 +218,13 @@ inline constexpr std::tuple kGatewayKeys{
          .details =
              "The gateway allows cross-origin requests (CORS) from them. An example is "
              "https://app.example.com, and http://localhost:* allows every port of that host."}},
+    Key{"metadata-headers",
+        &Gateway::metadata_headers,
+        {.help = "HTTP request headers that become call metadata, such as x-request-id.",
+         .change = Change::kLive,
+         .syntax = &kAnyText,
+         .details = "The name baggage imports the entries of that W3C header. Metadata spreads to "
+                    "nested calls, so do not list a header that contains a secret."}},
     Key{"behind-proxy",
         &Gateway::behind_proxy,
         {.help =
@@ -237,7 +244,8 @@ inline constexpr std::tuple kGatewayKeys{
     Key{"audit", &Gateway::audit,
         gateway_text(
             "Whose calls are logged: users, all or off.", kAuditWord,
-            "The value users logs signed-in users, and all also logs callers with passes.")},
+            "The value users logs the calls of signed-in users and the calls made for a user, and "
+            "all also logs the other callers with passes.")},
     Section{"sign-in", &Gateway::sign_in, kSignInKeys, "How people sign in with OAuth.",
             kGatewayUnit},
     Section{"traces", &Gateway::traces, kTraceKeys, "The export of a span for each call.",

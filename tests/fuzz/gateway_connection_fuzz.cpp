@@ -53,6 +53,7 @@ class Run {
   Run() {
     server_.world.bad_passes = {5};
     server_.world.takes_reports = true;
+    server_.world.settings.metadata_headers = {"baggage", "origin"};
     set_limits(0);
     Spans& spans = server_.world.services.calls.spans;
     spans.configure(true, 0);

@@ -1,8 +1,10 @@
-// The gateway's own parsers: paths, queries and hosts, and the frames of two clients that can call
-// each other. The gateway sends only valid frames, and when the clients have gone nothing is left.
+// The gateway's own parsers: paths, queries, hosts and metadata, and the frames of two clients that
+// can call each other. The gateway sends only valid frames, and when the clients have gone nothing
+// is left.
 #include <algorithm>
 
 #include "dataplane/gateway/http/connection.hpp"
+#include "dataplane/gateway/http/context_headers.hpp"
 #include "sluice/base/text.hpp"
 #include "tests/fuzz/fuzz.hpp"
 #include "tests/unit/dataplane/gateway/toy_pool.hpp"
@@ -25,6 +27,34 @@ void try_request(const std::string& text) {
   const auto lines = export_headers(text).value_or(std::vector<std::string>());
   for (const std::string& line : lines)
     FUZZ_REQUIRE(line.find_first_of(std::string_view("\r\n\0", 3)) == std::string::npos);
+}
+
+// The lines of the input are the values of these headers, followed by `_meta.baggage`.
+void try_context(std::string_view input) {
+  static const std::vector<std::string> converted{"Baggage", "X-Id"};
+  HttpRequest request;
+  for (const char* name : {"sluice-metadata", "sluice-for-user", "baggage", "x-id"})
+    if (const auto value = cut(input, '\n'); !value.empty())
+      request.headers.emplace_back(name, value);
+  const auto given =
+      context_in(request, converted, input.empty() ? std::nullopt : std::optional(input));
+  const auto unconverted = context_in(request, {}, input);
+  FUZZ_REQUIRE(given.has_value() == unconverted.has_value());
+  if (!given) return;
+  agent::PassClaims pass;
+  const auto without_claim = checked_context(*given, pass, true);
+  FUZZ_REQUIRE(!without_claim || without_claim->user().empty());
+  pass.act_for = {"a/b/people"};
+  const auto context = checked_context(*given, pass, true);
+  FUZZ_REQUIRE(context || given->user);
+  if (!context) return;
+  FUZZ_REQUIRE(context->user() == user_named_in(request));
+  FUZZ_REQUIRE(context->user().empty() || context->user().starts_with("a/b/people/"));
+  const Baggage own = Baggage::parse(unconverted->metadata.value_or("")).value();
+  for (const auto& [key, value] : own.entries()) {
+    const std::string* sent = context->values->metadata.find(key);
+    FUZZ_REQUIRE(sent != nullptr && *sent == value);
+  }
 }
 
 // Each step is a byte of flags, a byte of length, and so many bytes of a message.
@@ -66,6 +96,7 @@ void try_frames(std::string_view input) {
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   const std::string input(reinterpret_cast<const char*>(data), size);
   sluice::gateway::try_request(input);
+  sluice::gateway::try_context(input);
   sluice::gateway::try_frames(input);
   return 0;
 }

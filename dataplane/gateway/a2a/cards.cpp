@@ -76,7 +76,8 @@ class CardHandler final : public Handler {
          .wait_ms = wait_ms,
          .context = exchange_.context(),
          .is_reported = is_call_,
-         .may_move = true},
+         .may_move = true,
+         .call_context = exchange_.call_context()},
         [this, member](const std::expected<Part, Failure>& part) {
           if (part) return take(*part);
           if (member && part.error().reason != SLUICE_REFUSED)

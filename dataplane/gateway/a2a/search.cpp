@@ -52,13 +52,17 @@ void TaskSearch::run_round() {
   if (found_ || now_ns >= until_ns_) return std::exchange(on_end_, nullptr)(found_);
   timer_.at(std::min(now_ns + kRoundNs, until_ns_));
   if (rounds_.size() == kOpenRounds) rounds_.pop_front();
-  auto round = exchange_.caller().ask(
-      {.to = to_, .payload = query_, .type = version_, .joined = true, .is_reported = false},
-      [this](const std::expected<Part, Failure>& part) {
-        if (found_ || !part || !has_subject(part->data)) return;
-        found_ = part->from;
-        timer_.after(0);
-      });
+  auto round = exchange_.caller().ask({.to = to_,
+                                       .payload = query_,
+                                       .type = version_,
+                                       .joined = true,
+                                       .is_reported = false,
+                                       .call_context = exchange_.call_context()},
+                                      [this](const std::expected<Part, Failure>& part) {
+                                        if (found_ || !part || !has_subject(part->data)) return;
+                                        found_ = part->from;
+                                        timer_.after(0);
+                                      });
   if (round) rounds_.push_back(*std::move(round));
 }
 

@@ -99,6 +99,8 @@ class ClientAgent final : public FleetCaller, private agentlib::Network {
   // end the agent, because it may concern only the update.
   void set_offering(bool is_offering) noexcept { is_offering_ = is_offering; }
 
+  // Checks the metadata and the user that the client has given for a call, against its pass.
+  std::expected<CheckedContext, Failure> context_for(const GivenContext& given);
   // Returns why no call can start now: the router is unavailable, or the call limit is reached.
   std::optional<Failure> refusal_of_call() const;
 

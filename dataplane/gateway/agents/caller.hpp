@@ -13,6 +13,7 @@
 #include <string>
 #include <string_view>
 
+#include "dataplane/gateway/common/call_context.hpp"
 #include "dataplane/gateway/common/refusals.hpp"
 #include "dataplane/gateway/common/shared_cache.hpp"
 #include "sluice/agent/call_report.hpp"
@@ -45,6 +46,10 @@ constexpr bool is_pubsub(Mode mode) noexcept {
   return mode >= Mode::kWant;
 }
 
+constexpr bool carries_context(Mode mode) noexcept {
+  return mode == Mode::kRequest || mode == Mode::kSend;
+}
+
 constexpr std::optional<Mode> mode_of(std::string_view name) noexcept {
   if (name == "request") return Mode::kRequest;
   if (name == "send") return Mode::kSend;
@@ -69,8 +74,8 @@ struct Ask {
   std::optional<Id> member = std::nullopt;
   Mode mode = Mode::kRequest;
   std::uint32_t timeout_ms = 0;  // With 0, there is no limit while the other agent is alive.
-  // This routing key keeps related calls at one replica. 0 means none. The default is the caller's
-  // own key, so that all requests for a caller reach the replica that has its state.
+  // This routing key keeps related calls at one replica. 0 means none. The default is the key of
+  // the delegated user or the caller, so that their requests reach the replica with their state.
   std::optional<std::uint64_t> conversation = std::nullopt;
   std::uint16_t type = 0;  // The application defines the message type.
   // The call is idempotent, so it may be sent again even if it may have run.
@@ -106,6 +111,9 @@ struct Ask {
   std::string_view function = {};
   // With kFlush, the client will publish its next records on another connection.
   bool is_final = false;
+  // A request or send carries this metadata and user, which ask() copies. The gateway's own queries
+  // have none, because their results are cached for all users of an agent.
+  const CheckedContext* call_context = nullptr;
 };
 
 // Holds one part of a reply. The last part ends the call, and may be empty. In a call to all

@@ -69,7 +69,10 @@ class ClientAgent::OpenCall final : public CallHandle {
   OpenCall& operator=(const OpenCall&) = delete;
 
   std::optional<Failure> begin(const Ask& ask, agentlib::CallOptions&& options) {
-    if (auto refusal = ask.borrows ? std::nullopt : memory_.try_set(ask.payload.size()))
+    // The engine holds the metadata as entries, as text, and in the block that it sends.
+    const std::size_t bytes = (ask.borrows ? 0 : ask.payload.size()) +
+                              (options.context ? 3 * options.context->metadata.text().size() : 0);
+    if (auto refusal = ask.borrows && bytes == 0 ? std::nullopt : memory_.try_set(bytes))
       return refusal;
     const agentlib::Bytes payload = bytes_in(ask.payload);
     const bool is_quick = ask.mode == Mode::kPost && options.expression.empty();

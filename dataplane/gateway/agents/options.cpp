@@ -1,6 +1,7 @@
 // The engine's options for a call.
 #include "dataplane/gateway/agents/agent.hpp"
 #include "sdk/core/engine/common/tool_call.hpp"
+#include "sluice/agent/conversation.hpp"
 
 namespace sluice::gateway {
 
@@ -10,6 +11,10 @@ Result<agentlib::CallOptions> ClientAgent::target_of(std::string_view to,
   auto options = agentlib::options_for(std::string("@").append(function));
   if (options) options->type = agentlib::tool_call::kRoutedType;
   return options;
+}
+
+std::expected<CheckedContext, Failure> ClientAgent::context_for(const GivenContext& given) {
+  return checked_context(given, account_->pass.claims, engine().sealing().mode != Seal::kOff);
 }
 
 std::expected<agentlib::CallOptions, Failure> ClientAgent::options_of(const Ask& ask) const {
@@ -52,6 +57,13 @@ std::expected<agentlib::CallOptions, Failure> ClientAgent::options_of(const Ask&
   if (ask.timeout_ms != 0) options.deadline_ns = now_ns() + ask.timeout_ms * kNsPerMs;
   if (ask.function.empty()) options.type = ask.type;
   options.conversation = ask.conversation.value_or(default_conversation());
+  if (const CheckedContext* context = ask.call_context; context && carries_context(ask.mode)) {
+    options.context = context->values;
+    options.flags |= context->flags;
+    // The user gets the same key as when signed in, through whichever pass the call comes.
+    if (!ask.conversation && !context->user().empty())
+      options.conversation = agent::conversation_key(context->user());
+  }
   options.priority = ask.priority;
   options.parent = ask.parent;
   options.wait_ns = ask.wait_ms * kNsPerMs;

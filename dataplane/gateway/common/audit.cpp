@@ -117,7 +117,9 @@ std::string caller_fields(std::string_view user, std::string_view client, std::s
 void AuditLog::add(std::string_view caller, const CallRecord& call) {
   if (!call.is_call && call.result != "denied") return;
   if (batch_.empty()) timer_.after(kBatchNs);
-  batch_.append("event=call").append(caller).append(" from=").append(to_string(call.from));
+  batch_.append("event=call").append(caller);
+  append_field(batch_, " for_user=", call.for_user);
+  batch_.append(" from=").append(to_string(call.from));
   append_field(batch_, " to=", std::string_view(call.to).substr(call.to.starts_with('@') ? 1 : 0));
   append_field(batch_, " method=", call.method);
   append_field(batch_, " tool=", call.tool);

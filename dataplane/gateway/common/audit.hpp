@@ -46,8 +46,9 @@ struct CallRecord {
   std::string to = {};      // This is the call's address, or the request's path if it names none.
   std::string method = {};  // This is the JSON-RPC method.
   std::string tool = {};
-  std::string member = {};  // This is the id of the replica that answered.
-  std::string job = {};     // This is the id of a durable job.
+  std::string member = {};    // This is the id of the replica that answered.
+  std::string job = {};       // This is the id of a durable job.
+  std::string for_user = {};  // The caller has named this user, as SERVICE/NAME.
   CallTrace trace = {};
   // The result must be a literal. It is empty while the call is open.
   std::string_view result = {};
@@ -93,7 +94,8 @@ class AuditLog {
     covers_users_ = whose != "off";
     covers_passes_ = whose == "all";
   }
-  bool covers(bool is_user) const noexcept { return is_user ? covers_users_ : covers_passes_; }
+  // `has_user` says that the caller is a signed-in user, or names a user.
+  bool covers(bool has_user) const noexcept { return has_user ? covers_users_ : covers_passes_; }
   // `caller` comes from caller_fields(). A call without a result is logged as cancelled.
   void add(std::string_view caller, const CallRecord& call);
   // Counts the logged calls, without the extra lines of running calls.

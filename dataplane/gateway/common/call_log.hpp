@@ -24,15 +24,18 @@ struct CallLog {
 
   explicit CallLog(Clock& clock) : audit(clock), spans(clock) {}
 
-  bool needs_record(bool is_user, const CallTrace& trace) const noexcept {
-    return trace.has_span || audit.covers(is_user);
+  bool needs_record(bool has_user, const CallTrace& trace) const noexcept {
+    return trace.has_span || audit.covers(has_user);
+  }
+  bool is_audited(const Principal& who, const CallRecord& call) const noexcept {
+    return audit.covers(!who.user.empty() || !call.for_user.empty());
   }
   void add_running(const Principal& who, CallRecord call) {
     call.result = CallRecord::kBegun;
-    if (audit.covers(!who.user.empty())) audit.add(who.audit_fields, call);
+    if (is_audited(who, call)) audit.add(who.audit_fields, call);
   }
   void add_finished(const Principal& who, CallRecord&& call) {
-    const bool has_line = audit.covers(!who.user.empty());
+    const bool has_line = is_audited(who, call);
     if (has_line) audit.add(who.audit_fields, call);
     if (!call.trace.has_span || !call.is_call) return;
     // An operator who keeps users out of the log does not want them in traces either.

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <cstdint>
 
+#include "sluice/base/base64.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
@@ -48,6 +49,23 @@ std::optional<std::string_view> HttpRequest::header(std::string_view name) const
   for (const auto& [its_name, value] : headers)
     if (its_name == name) return value;
   return std::nullopt;
+}
+
+std::optional<std::string> HttpRequest::decoded_header(std::string_view name) const {
+  constexpr std::string_view kBegin = "=?base64?";
+  const std::string_view value = header(name).value_or("");
+  const auto is_plain = [](char c) { return c == '\t' || (c >= ' ' && c <= '~'); };
+  if (count(name) != 1 || !std::ranges::all_of(value, is_plain)) return std::nullopt;
+  if (!value.starts_with(kBegin) || !value.substr(kBegin.size()).ends_with("?="))
+    return std::string(value);
+  return from_base64(value.substr(kBegin.size(), value.size() - kBegin.size() - 2));
+}
+
+std::string HttpRequest::joined_header(std::string_view name) const {
+  std::string joined;
+  for (const auto& [its_name, value] : headers)
+    if (its_name == name && !value.empty()) joined.append(joined.empty() ? "" : ",").append(value);
+  return joined;
 }
 
 std::size_t HttpRequest::count(std::string_view name) const noexcept {

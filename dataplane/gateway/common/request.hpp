@@ -22,6 +22,11 @@ struct HttpRequest {
 
   // Returns the first header with this name, which must be in lower case.
   std::optional<std::string_view> header(std::string_view name) const noexcept;
+  // Returns a header's value, which may be encoded as =?base64?...?=. Returns nullopt if the header
+  // is missing, repeated, or not printable ASCII, or if its encoding is invalid.
+  std::optional<std::string> decoded_header(std::string_view name) const;
+  // Returns the values of all headers with this name, separated by commas.
+  std::string joined_header(std::string_view name) const;
   // Counts the headers with this name.
   std::size_t count(std::string_view name) const noexcept;
   // Returns whether a header with this name has the item in its comma-separated list. The item's

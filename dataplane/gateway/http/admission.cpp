@@ -1,7 +1,10 @@
 // Who sends a request, by its pass or token, and its trace and record.
+#include <tuple>
 #include <utility>
 
+#include "dataplane/gateway/agents/agent.hpp"
 #include "dataplane/gateway/http/connection.hpp"
+#include "dataplane/gateway/http/context_headers.hpp"
 #include "dataplane/gateway/http/failures.hpp"
 #include "sluice/base/text.hpp"
 
@@ -47,8 +50,25 @@ bool Connection::may_start() {
     fail(*access_error);
   } else if (authentication_.has_changed_rights() && authentication_.denial_of(target())) {
     fail(rights_have_changed());
+  } else if (const auto refusal = state_ == State::kBody ? read_call_context({}) : std::nullopt) {
+    fail(*refusal);
   }
   return state_ == State::kBody;
+}
+
+std::optional<Failure> Connection::read_call_context(std::optional<std::string_view> baggage) {
+  auto given = context_in(request_, server_.settings.metadata_headers, baggage);
+  if (!given) return std::move(given.error());
+  auto context = authentication_.agent().context_for(*given);
+  if (!context) return std::move(context.error());
+  call_context_ =
+      context->is_empty() ? nullptr : std::make_unique<CheckedContext>(*std::move(context));
+  return std::nullopt;
+}
+
+// may_start() has accepted the headers, and imported entries are dropped rather than rejected.
+void Connection::prefer_baggage(std::string_view baggage) {
+  std::ignore = read_call_context(baggage);
 }
 
 void Connection::review() {
@@ -86,7 +106,7 @@ std::string Connection::challenge_after(const Failure& failure) const {
     return challenge_for(settings, request_, failure, settings.sign_in.scopes);
   const Token* token = authentication_.token();
   if (token == nullptr || failure.refusal != Refusal::kDenied ||
-      failure.delivered != SLUICE_NOT_DELIVERED)
+      failure.delivered != SLUICE_NOT_DELIVERED || !user_named_in(request_).empty())
     return {};
   const std::string_view path = without_last_slash(request_.path);
   const auto wanted = path.starts_with("/mcp/")
@@ -111,9 +131,10 @@ void Connection::follow(const std::optional<TraceContext>& of_caller) {
   const CallTrace trace = request_.method == "POST" ? server_.services.calls.spans.follow(of_caller)
                                                     : CallTrace{.onward = of_caller};
   context_ = trace.onward;
+  const bool has_user = authentication_.is_user() || !user_named_in(request_).empty();
   if (record_) {
     record_->trace = trace;
-  } else if (server_.services.calls.needs_record(authentication_.is_user(), trace)) {
+  } else if (server_.services.calls.needs_record(has_user, trace)) {
     record_ = new_record(trace);
   }
 }
@@ -121,6 +142,7 @@ void Connection::follow(const std::optional<TraceContext>& of_caller) {
 CallRecord Connection::new_record(const CallTrace& trace) {
   CallRecord call{.began_ns = clock().now_ns(), .from = client_address(), .trace = trace};
   call.is_call = request_.method == "POST";
+  call.for_user = for_record(user_named_in(request_));
   const std::string_view path = request_.path;
   const bool has_address = is_to_one_agent(path) || path.starts_with("/all/");
   auto address = has_address ? address_of(path) : CallAddress{std::string(path.substr(1))};

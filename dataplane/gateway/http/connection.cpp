@@ -215,6 +215,7 @@ void Connection::sent(std::size_t bytes) {
 
 void Connection::next_request() {
   handler_.reset();
+  call_context_.reset();
   if (!keeps_alive_) return close();
   request_.method.clear();
   request_.headers.clear();

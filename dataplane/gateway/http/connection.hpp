@@ -98,8 +98,10 @@ class Connection final : private Exchange,
   std::string_view url() const override { return server_.settings.url; }
   CallRecord* record() override { return record_ ? &*record_ : nullptr; }
   std::optional<TraceContext> context() const override { return context_; }
-  // This function is defined in admission.cpp.
+  const CheckedContext* call_context() const override { return call_context_.get(); }
+  // These two functions are defined in admission.cpp.
   void follow(const std::optional<TraceContext>& of_caller) override;
+  void prefer_baggage(std::string_view baggage) override;
   void respond(unsigned status, std::string_view type, std::string_view body,
                Headers headers) override;
   void fail(const Failure& failure) override;
@@ -157,8 +159,11 @@ class Connection final : private Exchange,
 
   // Starts verifying the pass or token in the Authorization header.
   void check_pass();
-  // Rejects the request and returns false if its access has ended while the body was arriving.
+  // Rejects the request and returns false if its access has ended while the body was arriving, or
+  // if its metadata or user is not acceptable.
   bool may_start();
+  // Sets `call_context_` from the headers, or returns why they are not acceptable.
+  std::optional<Failure> read_call_context(std::optional<std::string_view> baggage);
   // Returns what the request calls, or nullopt if it has no single destination.
   std::optional<AccessTarget> target() const;
   // Returns the value of WWW-Authenticate, which is empty if another credential would not help.
@@ -216,6 +221,7 @@ class Connection final : private Exchange,
   Authentication authentication_{server_.services, *this};
   std::optional<CallRecord> record_;
   std::optional<TraceContext> context_;
+  std::unique_ptr<const CheckedContext> call_context_;
   std::optional<MemoryCharge> output_memory_;
   std::optional<MemoryCharge> request_memory_;
 

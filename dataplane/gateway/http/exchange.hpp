@@ -41,6 +41,11 @@ class Exchange {
   virtual std::optional<TraceContext> context() const = 0;
   // Uses a trace context from the body instead of the header's. Call this before record().
   virtual void follow(const std::optional<TraceContext>& of_caller) = 0;
+  // Returns the checked metadata and user for this request's calls, or null if it has neither.
+  virtual const CheckedContext* call_context() const { return nullptr; }
+  // Uses W3C Baggage from the body instead of the header's, if the settings import baggage. Call
+  // this before call_context().
+  virtual void prefer_baggage(std::string_view /*baggage*/) {}
 
   // Sends a complete response. `type` is the content type, and may be empty if the body is.
   virtual void respond(unsigned status, std::string_view type, std::string_view body,

@@ -41,6 +41,7 @@ std::string status_json(const job_client::JobStatus& status, bool has_history) {
   json.raw("ends", time_json(status.ends_ms)).raw("error", error_json(status.error));
   if (!status.warning.empty()) json.member("warning", status.warning);
   if (!status.key.empty()) json.member("key", status.key);
+  if (!status.user.empty()) json.member("user", status.user);
   if (status.size) json.member("size", *status.size);
   if (status.submitted_ms != 0) json.raw("submitted", time_json(status.submitted_ms));
   if (!status.obstacle.empty()) json.member("obstacle", status.obstacle);
@@ -74,7 +75,8 @@ class JobCall final : public Handler {
          .joined = true,
          .borrows = true,
          .wait_ms = next.wait_ms,
-         .context = exchange_.context()},
+         .context = exchange_.context(),
+         .call_context = op_ == "submit" ? exchange_.call_context() : nullptr},
         [this](const auto& part) { part ? take(*part) : take(part.error()); });
     if (!call) return take(call.error());
     call_ = std::move(*call);

@@ -180,7 +180,8 @@ std::expected<Ask, Failure> ask_of(Exchange& exchange, const CallAddress& addres
       .borrows = true,
       .context = exchange.context(),
       .is_reported =
-          std::string_view(address.to).substr(address.to.empty() ? 0 : 1) != kBridgeReports};
+          std::string_view(address.to).substr(address.to.empty() ? 0 : 1) != kBridgeReports,
+      .call_context = exchange.call_context()};
   if (request.query.empty()) return ask;
   if (auto ok = plain::read_query(request, ask); !ok) return std::unexpected(std::move(ok.error()));
   return ask;

@@ -339,6 +339,7 @@ class CallHandler final : public RequestHandler {
 
   void call(Ask ask, std::function<void(const Part&)> take) {
     ask.context = exchange_.context();
+    ask.call_context = exchange_.call_context();
     if (CallRecord* record = exchange_.record()) {
       record->to = for_record(ask.to);
       if (server_.empty()) record->read_payload(ask.payload);  // the text of the tool `ask`
@@ -395,7 +396,11 @@ class CallHandler final : public RequestHandler {
     conclude(result);
     if (!is_list_of_app(result)) return take_allowed(result);
     first_list_ = result.raw();
-    tools_ = ServerLists::of(exchange_)->complete_tools(server_, part);
+    // A response for a delegated user, or for some metadata, must not enter the agent's cache.
+    const auto lists = ServerLists::of(exchange_);
+    tools_ = exchange_.call_context() != nullptr
+                 ? lists->list(server_, ListKind::kTools, ServerLists::Need::kNew)
+                 : lists->complete_tools(server_, part);
     continue_later();
   }
 

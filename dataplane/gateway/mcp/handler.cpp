@@ -10,6 +10,9 @@ namespace sluice::gateway::mcp {
 std::string legacy_call_key(const Exchange& exchange, Json id) {
   const HttpRequest& request = exchange.request();
   std::string key = std::string(id.raw()) + '\n';
+  // Delegated users share an agent, and their names contain no zero byte.
+  if (const CheckedContext* context = exchange.call_context()) key += context->user();
+  key += '\0';
   if (const auto session = request.header(kSessionHeader)) return std::move(key.append(*session));
   // It was greeted by an earlier release, or not at all.
   return key + '\n' + request.path + '\n' + request.query + '\n' +

@@ -27,7 +27,8 @@ struct ServerSelection {
 };
 
 // Returns the key under which a legacy client's call can be cancelled. It combines the JSON-RPC id
-// with the session id, or without one, with the client's URL, user agent and address.
+// with the delegated user and the session id, or without a session id, with the client's URL, user
+// agent and address.
 std::string legacy_call_key(const Exchange& exchange, Json id);
 
 class RequestHandler : public Handler {

@@ -6,7 +6,6 @@
 #include <map>
 #include <set>
 
-#include "sluice/base/base64.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway::mcp {
@@ -36,17 +35,6 @@ Rejection mismatch(const ClientMessage& message, std::string_view header) {
                          "the header " + std::string(header) + " does not agree with the body")};
 }
 
-// Returns the value of a header that may be encoded; nothing if it is missing, twice or not valid.
-std::optional<std::string> decoded_header(const HttpRequest& request, std::string_view name) {
-  constexpr std::string_view kBegin = "=?base64?";
-  const std::string_view value = request.header(name).value_or("");
-  const auto is_plain = [](char c) { return c == '\t' || (c >= ' ' && c <= '~'); };
-  if (request.count(name) != 1 || !std::ranges::all_of(value, is_plain)) return std::nullopt;
-  if (!value.starts_with(kBegin) || !value.substr(kBegin.size()).ends_with("?="))
-    return std::string(value);
-  return from_base64(value.substr(kBegin.size(), value.size() - kBegin.size() - 2));
-}
-
 std::optional<double> number_in(std::string_view text) {
   double value = 0;
   const auto [end, error] = std::from_chars(text.begin(), text.end(), value);
@@ -56,7 +44,7 @@ std::optional<double> number_in(std::string_view text) {
 bool header_agrees(const HttpRequest& request, std::string_view name, Json value) {
   if (!value || value.is_null() || value.is_object() || value.is_array())
     return request.count(name) == 0;
-  const auto header = decoded_header(request, name);
+  const auto header = request.decoded_header(name);
   if (!header) return false;
   if (value.is_text()) return header == value.text();
   const auto number = value.is_number() ? number_in(*header) : std::nullopt;

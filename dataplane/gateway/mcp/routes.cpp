@@ -52,6 +52,7 @@ bool asks_for_changes(const HttpRequest& request, const ServerSelection& selecti
 // One HTTP request of a host may be in another trace than the call that it carries.
 void note_request(Exchange& exchange, const ClientMessage& message) {
   if (const auto context = message.context()) exchange.follow(context);
+  if (const auto baggage = message.meta["baggage"].text()) exchange.prefer_baggage(*baggage);
   CallRecord* record = exchange.record();
   if (record == nullptr) return;
   record->is_call = static_cast<bool>(message.id);

@@ -80,7 +80,7 @@ void FrameClient::send_ready(std::uint32_t call) {
   if (supports_revision_ && pool_.is_out_of_service()) json.member("out_of_service", true);
   if (supports_revision_ && authentication_.agent().session().invites_return())
     json.member("failback", true);
-  if (supports_revision_) json.member("hands_over", true);
+  if (supports_revision_) json.member("hands_over", true).member("metadata", true);
   if (replica_id(identity.id, identity.name) != identity.id &&
       authentication_.agent().session().selectors().merges_stand_ins())
     json.member("holds_subscriptions", true);

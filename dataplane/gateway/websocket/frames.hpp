@@ -233,6 +233,9 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   // are defaults for `ask`, and it becomes `ask.parent` only if it wants a reply. Fails if the
   // field is invalid, or if the parent has ended and `ask` is a request.
   std::optional<Failure> follow_parent(const ClientFrame& frame, Ask& ask) const;
+  // Begins a call, unless the client's access has ended or `context` is a refusal.
+  std::expected<std::unique_ptr<CallHandle>, Failure> begin_call(
+      std::uint32_t call, Ask ask, const std::expected<CheckedContext, Failure>& context);
   // Queues the next part of the client's streamed message.
   void take_upload(OutgoingCall& asked, const ClientFrame& frame);
   // Writes the queued parts to the engine while it has room.
@@ -246,7 +249,7 @@ class FrameClient final : private Authentication::Listener, private AgentOwner {
   void report_settled();
   // Returns null if the call gets neither an audit line nor a span.
   std::unique_ptr<CallRecord> record_of(const ClientFrame& frame, const Ask& ask,
-                                        const CallTrace& trace) const;
+                                        const CallTrace& trace, std::string_view for_user) const;
 
   // The following functions are defined in frames_serving.cpp.
 

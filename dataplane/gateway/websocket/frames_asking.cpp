@@ -65,6 +65,22 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
   return ask;
 }
 
+std::expected<GivenContext, Failure> context_in_frame(const ClientFrame& frame, Mode mode) {
+  GivenContext given{.is_carried = carries_context(mode)};
+  for (const auto& [name, value] : frame.json.members()) {
+    std::optional<std::string>* field = name == "metadata"             ? &given.metadata
+                                        : name == "for_user"           ? &given.user
+                                        : name == "inherited_metadata" ? &given.default_metadata
+                                        : name == "inherited_user"     ? &given.default_user
+                                                                       : nullptr;
+    if (field == nullptr || value.is_null()) continue;
+    *field = value.text();
+    if (!*field)
+      return std::unexpected(refused(Refusal::kInvalid, "'" + name + "' must be a string"));
+  }
+  return given;
+}
+
 void note(CallRecord& record, Mode mode, const std::expected<Part, Failure>& part) {
   if (!part) return record.end(part.error());
   record.out_bytes += part->data.size();
@@ -95,14 +111,27 @@ std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask&
 
 // Null if the call gets neither a line in the log nor a span.
 std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, const Ask& ask,
-                                                   const CallTrace& trace) const {
-  if (!call_log_.needs_record(authentication_.is_user(), trace)) return nullptr;
+                                                   const CallTrace& trace,
+                                                   std::string_view for_user) const {
+  const bool has_user = authentication_.is_user() || !for_user.empty();
+  if (!call_log_.needs_record(has_user, trace)) return nullptr;
   return std::make_unique<CallRecord>(CallRecord{
       .began_ns = pool_.clock().now_ns(),
       .from = from_,
       .to = is_pubsub(ask.mode) ? frame.json["mode"].text().value_or("") : for_record(ask.to),
+      .for_user = for_record(for_user),
       .trace = trace,
       .in_bytes = frame.payload.size()});
+}
+
+std::expected<std::unique_ptr<CallHandle>, Failure> FrameClient::begin_call(
+    std::uint32_t call, Ask ask, const std::expected<CheckedContext, Failure>& context) {
+  if (const Failure* access_error = authentication_.access_error())
+    return std::unexpected(*access_error);
+  if (!context) return std::unexpected(context.error());
+  if (!context->is_empty()) ask.call_context = &*context;
+  return authentication_.agent().ask(ask,
+                                     [this, call](const auto& part) { forward_reply(call, part); });
 }
 
 void FrameClient::take_call(const ClientFrame& frame) {
@@ -121,13 +150,15 @@ void FrameClient::take_call(const ClientFrame& frame) {
   if (const auto failure = follow_parent(frame, *ask)) return refuse(number, *failure);
   const CallTrace trace = call_log_.spans.follow(ask->context);
   ask->context = trace.onward;
-  auto record = record_of(frame, *ask, trace);
+  auto given = context_in_frame(frame, ask->mode);
+  const auto context = given ? authentication_.agent().context_for(*given)
+                             : std::unexpected(std::move(given.error()));
+  // The line of a rejected call shows which user the client has tried to name.
+  auto record = record_of(
+      frame, *ask, trace,
+      context ? std::string(context->user()) : frame.json["for_user"].text().value_or(""));
   if (record) record->read_payload(frame.payload);
-  const Failure* access_error = authentication_.access_error();
-  auto call = access_error != nullptr
-                  ? std::unexpected(*access_error)
-                  : authentication_.agent().ask(
-                        *ask, [this, number](const auto& part) { forward_reply(number, part); });
+  auto call = begin_call(number, *ask, context);
   if (!call && record) {
     record->end(call.error());
     call_log_.add_finished(authentication_.principal(), std::move(*record));

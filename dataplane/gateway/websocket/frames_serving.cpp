@@ -114,6 +114,12 @@ JsonWriter FrameClient::fields_of(const agentlib::Message& message) {
     json.member("traceparent", std::string(traceparent_chars(*message.trace).data()));
   if (message.trace && !message.trace->state.text().empty())
     json.member("tracestate", message.trace->state.text());
+  if (const Baggage& metadata = agentlib::metadata_of(message); !metadata.empty())
+    json.member("metadata", metadata.text());
+  if (const agentlib::User* user = agentlib::user_of(message)) {
+    json.key("user").begin_object().member("name", user->name).member("service", user->service);
+    json.member("delegated", user->delegated != 0).end_object();
+  }
   if (const JobOption* job = message.job.get()) {
     json.key("job").begin_object().member("id", to_string(job->id));
     // The numbers of JavaScript cannot hold the token.

@@ -4,5 +4,6 @@ test('gateway', executable('gateway_test',
   'mcp_joined_test.cpp', 'mcp_rules_test.cpp', 'mcp_test.cpp', 'metrics_test.cpp', '../../../fuzz/gateway_fuzz.cpp',
   'sign_in_test.cpp', 'sign_in_life_test.cpp', 'token_test.cpp', 'traces_test.cpp', 'jobs_test.cpp',
   'frames_move_test.cpp', 'mcp_apps_test.cpp', 'record_batches_test.cpp', 'confirmations_test.cpp',
+  'context_headers_test.cpp', 'metadata_test.cpp',
   dependencies: [gateway_dep, config_dep, report_reader_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 90)

@@ -17,6 +17,7 @@
 #include "sluice/base/names.hpp"
 #include "sluice/wire/heartbeat.hpp"
 #include "sluice/wire/subscribers.hpp"
+#include "tests/support/vouching.hpp"
 
 namespace sluice::gateway::toy {
 
@@ -87,6 +88,8 @@ class World final : public RouterConnection {
   bool merges_stand_ins = false;
   Id subscriber;   // If this is set, lookups find this agent for every record.
   Id unreachable;  // Messages to this agent are treated as if it were not registered.
+  // If this is set, agents encrypt their calls, and their passes must come from this object.
+  std::optional<test::Vouching> vouching;
   int reports_to_lose = 0;
   std::vector<std::string> reports;  // of calls
   std::size_t registrations = 0;
@@ -101,6 +104,8 @@ class World final : public RouterConnection {
       if (field->number == number) found.push_back(field->bytes);
     return found;
   }
+
+  static bool asks_for_trust(std::string_view resolve) { return !fields(resolve, 22).empty(); }
 
   void route(std::uint16_t from, std::string_view bytes) {
     auto envelope = load<Envelope>(bytes.data());
@@ -119,6 +124,10 @@ class World final : public RouterConnection {
     }
     if (!answers) return;
     if (is_report(envelope)) return take_report(from, envelope, payload);
+    if (type == MessageType::kResolve && vouching && asks_for_trust(fields(payload, 1).at(0))) {
+      return answer(from, envelope, MessageType::kResolveReply,
+                    vouching->answer(payload, clock.epoch_ns() / kNsPerSecond));
+    }
     if (type == MessageType::kResolve && knows_all)
       answer(from, envelope, MessageType::kResolveReply, look_up(fields(payload, 1).at(0)));
     if (type != MessageType::kRegister && type != MessageType::kUnregister) return;
@@ -149,6 +158,7 @@ class World final : public RouterConnection {
     for (const std::string_view capability : fields(fields(request, 1).at(0), 2))
       ports[id_of_name(capability)] = offered_[std::string(capability)] = from;
     if (takes_reports) reply.bytes(16, std::string(sizeof(Ticket), 't')).number(19, 5);
+    if (vouching) reply.number(10, std::to_underlying(vouching->seal));
     if (merges_stand_ins) reply.number(27, 1);
     return reply.number(4, 10).take();
   }
