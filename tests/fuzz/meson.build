@@ -11,6 +11,7 @@ if get_option('fuzzing')
     'agent': [[agent_engine_dep], meson.current_source_dir() / 'corpus' / 'agent'],
     'call_report': [[agent_dep, report_reader_dep], meson.current_source_dir() / 'corpus' / 'call_report'],
     'config': [[config_dep], meson.project_source_root() / 'config/deploy/examples'],
+    'context': [[agent_engine_dep, crypto_dep], meson.current_source_dir() / 'corpus' / 'context'],
     'dead_letter': [[core_dep], meson.current_source_dir() / 'corpus' / 'dead_letter'],
     'frame': [[pipeline_dep], meson.current_source_dir() / 'corpus' / 'frame'],
     'lzw': [[membership_dep], meson.current_source_dir() / 'corpus' / 'lzw'],

@@ -111,9 +111,7 @@ bool Channels::seal(Datagram& datagram, std::vector<std::byte>& buffer, std::uin
   Channel* channel = link == nullptr ? nullptr : link->sender(now_ns);
   if (channel == nullptr && !sends_plaintext(datagram, now_ns)) return false;
   // The engine has chosen the context block for an earlier channel, which may be gone.
-  if (datagram.context_bytes != 0 && (channel == nullptr || !channel->caller->is_of_own_tenant()) &&
-      datagram.erase_context())
-    engine_.tally().lose_once(Counter::kDroppedMetadata);
+  if (channel == nullptr || !channel->caller->is_of_own_tenant()) datagram.erase_context();
   if (channel == nullptr) return true;
   link->used_ns = now_ns;
   if (now_ns >= channel->renew_ns || channel->sent >= Channel::kRenewCount ||

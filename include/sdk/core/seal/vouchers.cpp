@@ -6,6 +6,7 @@
 #include "sluice/agent/hmac.hpp"
 #include "sluice/agent/voucher.hpp"
 #include "sluice/base/protobuf.hpp"
+#include "sluice/wire/frame.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -56,7 +57,8 @@ std::string VoucherKeeper::introduce(const HandshakeTerms& terms) const {
       .number(said::kFeatures, terms.features)
       .number(said::kChannel, terms.channel)
       .number(said::kReadable, is_readable_ ? 1 : 0)
-      .number(said::kContext, 1)
+      // No feature bit is free for this, so it implies the latest one.
+      .number(said::kContext, (terms.features & agent_feature::kShared) != 0 ? 1 : 0)
       .take();
 }
 

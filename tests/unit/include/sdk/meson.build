@@ -12,7 +12,8 @@ test('agent_session', executable('agent_session_test', 'session_changes_test.cpp
   'standing_test.cpp', 'noise_test.cpp', 'sealing_test.cpp', 'sealing_input_test.cpp', 'cipher_test.cpp',
   'call_counts_test.cpp', 'call_reporter_test.cpp', 'traces_test.cpp', 'records_test.cpp', 'jobs_test.cpp',
   'handover_test.cpp', 'publisher_test.cpp', 'client_rules_test.cpp', 'record_order_test.cpp', 'rotation_test.cpp',
-  'selector_changes_test.cpp', 'record_moves_test.cpp', 'own_message_test.cpp',
+  'selector_changes_test.cpp', 'record_moves_test.cpp', 'own_message_test.cpp', 'context_test.cpp',
+  'context_transport_test.cpp',
   dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120)
 if not get_option('agent-only')
@@ -27,7 +28,7 @@ toy_router = executable('toy-router', 'toy_router_main.cpp', link_with: toy_rout
 test('agent_library', executable('agent_library_test', 'library_batch_test.cpp', 'library_events_test.cpp',
   'library_parts_test.cpp', 'library_selectors_test.cpp', 'library_service_test.cpp', 'library_test.cpp',
   'library_testing_test.cpp', 'library_files_test.cpp', 'library_handlers_test.cpp', 'library_traces_test.cpp',
-  'library_callers_test.cpp', 'library_exit_test.cpp',
+  'library_callers_test.cpp', 'library_exit_test.cpp', 'library_metadata_test.cpp',
   link_with: toy_router_lib, dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit')
 if get_option('agent-only') and not meson.is_cross_build()

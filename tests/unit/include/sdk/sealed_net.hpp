@@ -31,8 +31,12 @@ class Net {
     std::uint32_t flags = 0;
     std::optional<TraceContext> trace;
     std::optional<JobOption> job;
+    std::string metadata;
+    std::string user;  // SERVICE/NAME, or empty
+    bool is_delegated = false;
   };
   struct Outcome {
+    std::uint64_t id = 0;
     bool has_ended = false;
     Failure failure;
     std::vector<Handled> replies;
@@ -74,6 +78,7 @@ class Net {
     Id id;
     Driver driver;
     std::vector<Handled> handled;
+    std::vector<std::string> warnings;
     bool is_paused = false;  // Its program takes no events.
   };
 
@@ -110,9 +115,13 @@ class Net {
         .to = target_of(to), .payload = Payload::copy(bytes_in(text)), .flags = flags};
     if (options.to.capability) options.capability = std::make_shared<std::string>(to.substr(1));
     if (timeout_ms != 0) options.deadline_ns = now_ns + timeout_ms * kNsPerMs;
-    options.user = &outcomes_.emplace_back();
-    from.driver.submit(std::move(options), now_ns);
-    return outcomes_.back();
+    return submit(from, std::move(options));
+  }
+  Outcome& submit(Agent& from, CallOptions&& options) {
+    Outcome& outcome = outcomes_.emplace_back();
+    options.user = &outcome;
+    outcome.id = from.driver.submit(std::move(options), now_ns);
+    return outcome;
   }
   Outcome& call(Agent& from, std::string_view to, std::string_view text,
                 std::uint32_t flags = SLUICE_ANSWER_WANTED, std::uint64_t timeout_ms = 0) {
@@ -155,9 +164,15 @@ class Net {
 
  private:
   static Handled handled_of(Message& message) {
+    const User* user = user_of(message);
     return {std::string(static_cast<const char*>(message.data), message.size),
-            message.caller ? message.caller->name : "", message.flags, message.trace,
-            message.job ? std::optional(*message.job) : std::nullopt};
+            message.caller ? message.caller->name : "",
+            message.flags,
+            message.trace,
+            message.job ? std::optional(*message.job) : std::nullopt,
+            metadata_of(message).text(),
+            user != nullptr ? user->text() : "",
+            user != nullptr && user->delegated != 0};
   }
 
   void step(Agent& one) const {
@@ -167,6 +182,8 @@ class Net {
         one.handled.push_back(handled_of(*event->message));
         Payload reply = Payload::copy(bytes_in(one.handled.back().text));
         (void)one.driver.engine().reply(event->id, reply, 0);
+      } else if (event->kind == SLUICE_EVENT_WARNING) {
+        one.warnings.push_back(event->failure.text);
       } else if (auto* outcome = static_cast<Outcome*>(event->user)) {
         if (event->message) outcome->replies.push_back(handled_of(*event->message));
         outcome->has_ended = event->kind != SLUICE_EVENT_PART;

@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <atomic>
+#include <ctime>
 #include <map>
 #include <string>
 #include <thread>
@@ -17,6 +18,7 @@
 #include "sluice/agent/udp_socket.hpp"
 #include "sluice/base/names.hpp"
 #include "sluice/base/protobuf.hpp"
+#include "tests/support/vouching.hpp"
 #include "tests/unit/include/sdk/toy_selectors.hpp"
 
 namespace sluice::agentlib {
@@ -53,6 +55,7 @@ class ToyRouter::Router {
   std::atomic<int> last_load = -1;
   std::atomic<const char*> refused = nullptr;  // a capability
   std::atomic<std::size_t> known = 0;          // agents
+  std::atomic<bool> encrypts = false;
   std::atomic<bool> loses_joined = false;
   std::atomic<std::uint64_t> received = 0;  // bytes
 
@@ -119,8 +122,12 @@ class ToyRouter::Router {
       Envelope reply = e;
       reply.source = kId;
       reply.type = std::to_underlying(MessageType::kResolveReply);
-      const std::string found = selectors_.search(
-          {reinterpret_cast<const char*>(in->payload.data()), in->payload.size()});
+      const std::string_view query(reinterpret_cast<const char*>(in->payload.data()),
+                                   in->payload.size());
+      const std::string found = encrypts
+                                    ? test::Vouching{.seal = Seal::kRequired}.answer(
+                                          query, static_cast<std::uint64_t>(std::time(nullptr)))
+                                    : selectors_.search(query);
       if (!found.empty()) return answer(reply, found, from);
       return answer(reply, ProtobufWriter().number(1, 1).bytes(2, "no expressions here").take(),
                     from);
@@ -186,6 +193,7 @@ class ToyRouter::Router {
                    .number(4, 10)
                    .bytes(5, std::string(16, 'r'))
                    .number(8, standby)
+                   .number(10, std::to_underlying(encrypts ? Seal::kRequired : Seal::kOff))
                    .take() +
                selectors_.change(in.envelope.source, payload),
            from);
@@ -263,6 +271,15 @@ void ToyRouter::refuse_capability(const char* name) {
 void ToyRouter::lose(int messages) {
   router_->to_lose = messages;
 }
+std::string ToyRouter::encrypt_with_pass(const std::string& name, const std::string& act_for) {
+  router_->encrypts = true;
+  agent::PassClaims claims;
+  if (!act_for.empty()) claims.act_for = {act_for};
+  return agent::make_pass(test::Vouching::key_of(1, 1),
+                          test::Vouching().pass_for(name, claims).claims)
+      .value();
+}
+
 void ToyRouter::set_loses_joined(bool loses) {
   router_->loses_joined = loses;
 }

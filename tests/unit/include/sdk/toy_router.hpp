@@ -26,6 +26,9 @@ class ToyRouter {
   void lose(int messages);                   // drops the next ones between agents
   // Loses datagrams that passed through the kernel as one, like a packet socket behind a veth.
   void set_loses_joined(bool loses);
+  // Makes the router require encryption, and returns a pass of tenant 1 for this agent's service.
+  // `act_for` is a service whose users the holder may name, or empty.
+  std::string encrypt_with_pass(const std::string& name, const std::string& act_for);
 
  private:
   class Router;

@@ -41,6 +41,7 @@ void Call::complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t 
   if (!is_repeated) attempts.queued_ns = to.sender().progress_ns();
   frame.set_timeout_ms(left_ms(now_ns));
   if (!to.identity()) frame.clear_post();
+  if (context) context->note_fragment(to);
   RecordSender::complete_frame(*this, frame);
   if (sending.transfer != 0) return;
   const std::uint64_t transfer = sending.message->transfer;

@@ -263,12 +263,12 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   message->type = call.options.type;
   message->priority = call.priority();
   records_.prepare(call, peer, *message);
-  message->option_bytes = static_cast<std::uint8_t>(call.option_bytes(call.context != nullptr));
+  message->option_bytes = static_cast<std::uint8_t>(call.option_bytes());
   message->is_recorded = call.has(SLUICE_TRACE);
   const Payload& compressed = call.options.compressed;
   message->payload =
       (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();
-  if (call.context) call.context->attach(*message);
+  message->may_have_trailer = call.context != nullptr;
   message->source = &call;
   message->key = call.routing_key(peer.id());
   if (call.upload) {

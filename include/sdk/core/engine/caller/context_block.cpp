@@ -1,6 +1,5 @@
 #include "sdk/core/engine/caller/context_block.hpp"
 
-#include <algorithm>
 #include <span>
 #include <string_view>
 #include <utility>
@@ -48,28 +47,31 @@ std::expected<std::unique_ptr<ContextBlock>, Failure> ContextBlock::create(
 ContextBlock::ContextBlock(const std::string& block, const SealState& sealing, Counters& tally)
     : bytes_(kFiller + block), sealing_(sealing), tally_(tally) {}
 
-// Content rules scan the fragment at offset 0, so a filler byte takes the place of an empty
-// payload.
-void ContextBlock::attach(Outgoing& message) const noexcept {
-  message.trailer = std::as_bytes(std::span(bytes_)).subspan(message.payload.size() == 0 ? 0 : 1);
+bool ContextBlock::is_plaintext(const Peer& peer) const noexcept {
+  return sealing_.mode == Seal::kOff ||
+         (sealing_.mode == Seal::kOffered && !peer.identity() && peer.knows_features() &&
+          !peer.supports(agent_feature::kSeals));
 }
 
 bool ContextBlock::settle(Outgoing& message, Peer& peer, std::uint64_t now_ns) {
-  const PeerIdentity* receiver = sealing_.mode == Seal::kOff ? nullptr : peer.identity().get();
-  if (receiver != nullptr && receiver->accepts_context()) {
-    message.isolates_trailer = receiver->is_readable();
-    return true;
-  }
-  const bool is_plaintext =
-      sealing_.mode == Seal::kOff || (sealing_.mode == Seal::kOffered && peer.knows_features() &&
-                                      !peer.supports(agent_feature::kSeals));
-  if (receiver == nullptr && !is_plaintext) {
+  const bool has_channel = !is_plaintext(peer);
+  if (has_channel && !peer.identity()) {
     (void)peer.request_another_probe(now_ns);  // It starts a handshake, or asks for the features.
     return false;
   }
-  message.trailer = {};
-  note_dropped();
+  if (!has_channel || !peer.identity()->accepts_context()) {
+    message.trailer = {};
+    note_dropped();
+    return true;
+  }
+  // Content rules scan the fragment at offset 0, so the filler replaces an empty payload.
+  message.trailer = std::as_bytes(std::span(bytes_)).subspan(message.payload.size() == 0 ? 0 : 1);
+  message.isolates_trailer = peer.identity()->is_readable();
   return true;
+}
+
+void ContextBlock::note_fragment(const Peer& peer) noexcept {
+  if (is_plaintext(peer)) note_dropped();
 }
 
 void ContextBlock::note_dropped() noexcept {

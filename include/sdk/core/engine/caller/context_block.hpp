@@ -26,17 +26,21 @@ class ContextBlock {
                                                                       Counters& tally);
   ContextBlock(const std::string& block, const SealState& sealing, Counters& tally);
 
-  // Appends the block to a message that has its payload. This object must outlive the message.
-  void attach(Outgoing& message) const noexcept;
-  // Removes the block from the message unless the peer's current process may get it. Returns false
-  // if that is not known yet, because the peer has no channel at the moment.
+  // Makes the block the message's trailer if the peer's current process may get it, and otherwise
+  // removes it. Returns false if that is not known yet, because the peer has no channel at the
+  // moment. This object must outlive the message.
   bool settle(Outgoing& message, Peer& peer, std::uint64_t now_ns);
+  // Call this for each fragment. One plaintext fragment makes the receiver discard the block.
+  void note_fragment(const Peer& peer) noexcept;
   // Counts that a receiver does not get the block, at most once for each call.
   void note_dropped() noexcept;
   // Returns the header option for a message with this block.
   ContextOption option_for(const Outgoing& message) const noexcept;
 
  private:
+  // Returns whether datagrams to the peer certainly travel without a channel.
+  bool is_plaintext(const Peer& peer) const noexcept;
+
   std::string bytes_;  // a filler byte, followed by the block
   const SealState& sealing_;
   Counters& tally_;

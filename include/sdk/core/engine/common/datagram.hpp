@@ -28,19 +28,15 @@ struct Datagram {
   } head;
   std::size_t head_bytes = sizeof(Head);
   Bytes body;
-  bool alone = false;  // the kernel must not join it with others: see path.hpp
-  // So many bytes at the end of the body belong to a context block, and may be the last ones of it.
-  bool ends_context = false;
-  std::uint16_t context_bytes = 0;
+  bool alone = false;               // the kernel must not join it with others: see path.hpp
+  std::uint16_t context_bytes = 0;  // So many bytes at the body's end belong to a context block.
 
   // Overwrites those bytes with zeros, for a datagram that does not travel in a channel within the
-  // tenant. The message keeps its size, and its receiver discards the block. Returns
-  // `ends_context`.
-  bool erase_context() const noexcept {
+  // tenant. The message keeps its size, and its receiver discards the block.
+  void erase_context() const noexcept {
     // Such a body is always a copy in a buffer of the FrameWriter.
     if (context_bytes != 0)
       std::memset(const_cast<std::byte*>(body.last(context_bytes).data()), 0, context_bytes);
-    return ends_context;
   }
 };
 static_assert(sizeof(Datagram::Head) == kEnvelopeBytes + agent_frame::kHeaderBytes);

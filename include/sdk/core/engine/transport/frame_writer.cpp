@@ -182,14 +182,12 @@ Bytes FrameWriter::copy_with_trailer(const Sender::Piece& fragment) {
   return {body, to - from};
 }
 
-void FrameWriter::mark_context(const Sender::Piece& fragment, Datagram& out) {
+void FrameWriter::mark_context(const Sender::Piece& fragment, Datagram& out) const {
   const auto [from, to] = fragment.bytes;
   const std::uint32_t first = std::max(from, fragment.message->block_offset());
   out.context_bytes = static_cast<std::uint16_t>(to - first);
-  out.ends_context = to == fragment.message->size() && !fragment.is_repeated;
   // The Channels decide about the datagram only while encryption is on.
-  if (inputs_.sealing.mode == Seal::kOff && out.erase_context())
-    tally_.lose_once(Counter::kDroppedMetadata);
+  if (inputs_.sealing.mode == Seal::kOff) out.erase_context();
 }
 
 // The options lie between the envelope and the frame, so the frame and the payload are copied.

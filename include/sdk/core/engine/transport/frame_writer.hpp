@@ -73,7 +73,7 @@ class FrameWriter {
   // These two are for a fragment that extends beyond its message's payload. The first returns its
   // bytes, and the second tells the datagram which of them are the context block.
   Bytes copy_with_trailer(const Sender::Piece& fragment);
-  void mark_context(const Sender::Piece& fragment, Datagram& out);
+  void mark_context(const Sender::Piece& fragment, Datagram& out) const;
   // Appends further small messages to the datagram that contains `first`, if the router's terms
   // allow that. It also requests those terms.
   void coalesce(Peer& peer, const Sender::Piece& first, Datagram& out, std::uint64_t now_ns);

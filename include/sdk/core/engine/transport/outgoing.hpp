@@ -28,8 +28,8 @@ class MessageSource {
   virtual void complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) = 0;
   // Writes the Outgoing::option_bytes of header options that precede the first fragment.
   virtual void write_options(std::span<std::byte> to) const = 0;
-  // Is called for a message with a trailer before the first fragment goes to a process, and may
-  // remove the trailer. If it returns false, the message waits and the question is repeated.
+  // Is called for a message with Outgoing::may_have_trailer before its first fragment goes to a
+  // process, and sets or removes the trailer. If it returns false, the message waits a moment.
   virtual bool settle_trailer(Outgoing& /*message*/, std::uint64_t /*now_ns*/) { return true; }
 
  protected:
@@ -49,6 +49,7 @@ struct Outgoing : InBlock {
   Payload payload;
   // The context block follows the payload as a part of the message. Its bytes belong to `source`.
   Bytes trailer;
+  bool may_have_trailer = false;  // MessageSource::settle_trailer() decides about it.
   bool isolates_trailer = false;  // Routers can read the fragments, so the block starts a new one.
   std::uint64_t transfer = 0;     // set by the Sender, except for replies, parts and cancellations
   MessageSource* source = nullptr;  // is null for replies, parts and cancellations

@@ -225,7 +225,7 @@ std::optional<Sender::Piece> Sender::next(std::uint32_t most, std::uint64_t now_
       hold_part(message, now_ns);  // It would be refused too.
       continue;
     }
-    if (!message.trailer.empty() && awaits_trailer(message, now_ns)) continue;
+    if (message.may_have_trailer && awaits_trailer(message, now_ns)) continue;
     if (const auto piece = pop_unsent(message, most))
       return send(message, *piece, is_follower, now_ns);
   }
@@ -241,7 +241,7 @@ bool Sender::has_follower(const Piece& first, std::uint32_t used, std::uint32_t 
   }
   const auto is_plain = [](const Outgoing& message) {
     return message.kind == FrameKind::kPiece && !message.payload.is_compressed() &&
-           message.option_bytes == 0 && !message.is_recorded;
+           message.option_bytes == 0 && !message.is_recorded && !message.may_have_trailer;
   };
   const Outgoing& head = *first.message;
   const Outgoing& next = *queue.front();
