@@ -12,7 +12,7 @@ local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, CANCEL, AT_WORK = 1, 2, 3, 
 local TO_CAPABILITY, COMPRESSED, ENCRYPTED = 1, 16, 32
 local REPLY, PART, SINGLE_RECORD, ANSWER_WANTED, ERROR, MORE, RECORDS, POST = 1, 2, 4, 8, 16, 32, 38, 128
 local BUSY, NO_KEY, DENIED = 1, 7, 10
-local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE, JOB, STAND_IN, REPLICA_TAG = 1, 2, 3, 4, 5, 6, 7, 8
+local SEAL, HELLO, WELCOME, TRACE, TRACE_STATE, JOB, STAND_IN, REPLICA_TAG, CONTEXT = 1, 2, 3, 4, 5, 6, 7, 8, 9
 
 local types = {[0] = "data", "register", "register-reply", "unregister", "resolve", "resolve-reply", "notice", "echo",
   "echo-reply", "link-probe", "load", "heartbeat", "heartbeat-reply"}
@@ -22,7 +22,7 @@ local reasons = {[0] = "none", "unknown destination", "unreachable", "expired", 
 local kinds = {"piece", "acknowledgement", "offer", "accept", "refuse", "cancel", "at work", "probe"}
 local refusals = {[0] = "none", "busy", "too large", "expired", "restarted", "abandoned", "clock", "no key",
   "damaged", "superseded", "denied"}
-local option_kinds = {"seal", "hello", "welcome", "trace", "trace state", "job", "stand-in", "replica tag"}
+local option_kinds = {"seal", "hello", "welcome", "trace", "trace state", "job", "stand-in", "replica tag", "context"}
 local busy_types = {[0] = "no position", "queued", "leaving", "own message"}
 local denials = {[0] = "not stated", "not among the callers", "forbidden by the pass", "not encrypted"}
 local seal_modes = {[0] = "off", "offered", "required"}
@@ -78,7 +78,8 @@ define("option.units", "uint8", "Length in units of 16 bytes")
 define("option.traceparent", "string", "traceparent")
 define("option.tracestate", "string", "tracestate")
 define("option.stand_in", "string", "Name of the stand-in")
-local option_bytes = {[SEAL] = 32, [HELLO] = 16, [WELCOME] = 16, [TRACE] = 32, [JOB] = 32, [REPLICA_TAG] = 16}
+local option_bytes = {[SEAL] = 32, [HELLO] = 16, [WELCOME] = 16, [TRACE] = 32, [JOB] = 32, [REPLICA_TAG] = 16,
+  [CONTEXT] = 16}
 local option_rows = header("option.", {
   {"channel", 4, 4, "uint32", "The receiver's number of the channel", base.HEX, when = "channel"},
   {"counter", 8, 8, "uint64", "Counter", when = SEAL},
@@ -90,6 +91,8 @@ local option_rows = header("option.", {
   {"token", 8, 8, "uint64", "Token of the attempt", when = JOB},
   {"job", 16, 16, "guid", "Job", when = JOB},
   {"replica_tag", 4, 4, "uint32", "Replica tag", base.HEX, when = REPLICA_TAG},
+  {"context_bytes", 4, 4, "uint32", "Length of the block with metadata and user", when = CONTEXT},
+  {"payload_bytes", 8, 4, "uint32", "Length of the payload before the block", when = CONTEXT},
 })
 define("handshake", "bytes", "Handshake of Noise IX")
 define("payload", "bytes", "Payload")

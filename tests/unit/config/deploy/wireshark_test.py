@@ -278,7 +278,7 @@ class DissectorTest(unittest.TestCase):
         datagrams = [
             with_options(seal, 1, b"{short}", flags=32), with_options(seal, 1, b'{"a": 1}'),
             with_options(b"\2\1" + bytes(14), 8, b"first"),
-            with_options(b"\x09\1" + bytes(14) + struct.pack(">BBHIQ", 3, 1, 0, 78, 0), 2, b"second"),
+            with_options(b"\x63\1" + bytes(14) + struct.pack(">BBHIQ", 3, 1, 0, 78, 0), 2, b"second"),
             with_options(b"\1\1" + bytes(14), 1, b"x"), with_options(b"\1\0" + bytes(14), 1, b"x")]
         encrypted, readable, hello, welcome, wrong, empty = map(values, dissect(datagrams, port=9999))
         for shown in (encrypted, readable, hello, welcome, empty):
@@ -301,6 +301,11 @@ class DissectorTest(unittest.TestCase):
         [shown] = map(values, dissect([with_options(seal + trace + job, 1, b"x")], 9999))
         self.assertEqual([number(shown["sluice.option." + name]) for name in ("attempt", "token")], [3, 99])
         self.assertEqual(shown["sluice.option.job"].replace("-", ""), ID.hex())
+        context = struct.pack(">BBHIII", 9, 1, 0, 5, 2, 0)
+        [shown] = map(values, dissect([with_options(seal + context, 1, b"1234567", flags=32)], 9999))
+        self.assertNotIn("_ws.expert", shown)
+        self.assertEqual([number(shown["sluice.option." + name]) for name in ("context_bytes", "payload_bytes")],
+                         [5, 2])
         name = "a/b/c/1.stand-in-0123456789abcdef"
         [shown] = map(values, dissect([with_options(b"\7\3" + name.encode().ljust(46, b"\0"), 1, b"x")], 9999))
         self.assertNotIn("_ws.expert", shown)
