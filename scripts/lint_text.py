@@ -55,7 +55,7 @@ RULES = [
     # agent.hpp and the headers beside it: for programs of others, which expect exceptions.
     ("throw", PRODUCT,
      r"config/schema/node\.cpp|controlplane/(store/overlay/zeroed_memory|registry/id_index)\.hpp"
-     r"|include/sluice/agent(_calls|_handlers|_jobs|_message|_service|_testing)?\.hpp",
+     r"|include/sluice/agent(_calls|_handlers|_jobs|_message|_metadata|_service|_testing)?\.hpp",
      r"\bthrow\b",
      "errors are values (Result, verdict)"),
     ("catch", r"(include|dataplane)/", r"dataplane/(app/|main)|include/(sdk/|sluice/agent)",

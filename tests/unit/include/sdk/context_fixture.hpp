@@ -1,4 +1,5 @@
-// Drivers that call each other with metadata and a user, in virtual time; test thread only.
+// Drivers that call each other with metadata and a user, in virtual time. The fixture can also
+// start a receiver without support for them. Test thread only.
 #pragma once
 
 #include <gtest/gtest.h>

@@ -51,7 +51,7 @@ void Call::complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t 
 
 void Call::write_options(std::span<std::byte> to) const {
   if (context) {
-    if (const Outgoing& message = *as<Sending>()->message; !message.trailer.empty()) {
+    if (const Outgoing& message = *as<Sending>()->message; message.trailer_bytes != 0) {
       store(to.last(sizeof(ContextOption)).data(), context->option_for(message));
       to = to.first(to.size() - sizeof(ContextOption));
     }
@@ -63,7 +63,7 @@ void Call::write_options(std::span<std::byte> to) const {
 
 bool Call::settle_trailer(Outgoing& message, std::uint64_t now_ns) {
   if (!context->settle(message, *peer(), now_ns)) return false;
-  message.option_bytes = static_cast<std::uint8_t>(option_bytes(!message.trailer.empty()));
+  message.option_bytes = static_cast<std::uint8_t>(option_bytes(message.trailer_bytes != 0));
   return true;
 }
 

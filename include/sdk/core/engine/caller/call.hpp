@@ -197,6 +197,7 @@ struct Call final : MessageSource, Timed, InBlock {
   void write_options(std::span<std::byte> to) const override;
   // Asks the ContextBlock, and adjusts the size of the options.
   bool settle_trailer(Outgoing& message, std::uint64_t now_ns) override;
+  Bytes trailer() const noexcept override { return context->bytes(); }
 };
 
 // Returns whether the message has reached a receiver in the current attempt.

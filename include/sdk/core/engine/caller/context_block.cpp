@@ -1,6 +1,5 @@
 #include "sdk/core/engine/caller/context_block.hpp"
 
-#include <span>
 #include <string_view>
 #include <utility>
 
@@ -60,12 +59,13 @@ bool ContextBlock::settle(Outgoing& message, Peer& peer, std::uint64_t now_ns) {
     return false;
   }
   if (!has_channel || !peer.identity()->accepts_context()) {
-    message.trailer = {};
+    message.trailer_bytes = 0;
     note_dropped();
     return true;
   }
   // Content rules scan the fragment at offset 0, so the filler replaces an empty payload.
-  message.trailer = std::as_bytes(std::span(bytes_)).subspan(message.payload.size() == 0 ? 0 : 1);
+  message.trailer_bytes =
+      static_cast<std::uint16_t>(bytes_.size() - (message.payload.size() == 0 ? 0 : 1));
   message.isolates_trailer = peer.identity()->is_readable();
   return true;
 }

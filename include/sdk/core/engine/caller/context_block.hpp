@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <expected>
 #include <memory>
+#include <span>
 #include <string>
 
 #include "sdk/core/engine/caller/call_options.hpp"
@@ -28,12 +29,14 @@ class ContextBlock {
 
   // Makes the block the message's trailer if the peer's current process may get it, and otherwise
   // removes it. Returns false if that is not known yet, because the peer has no channel at the
-  // moment. This object must outlive the message.
+  // moment.
   bool settle(Outgoing& message, Peer& peer, std::uint64_t now_ns);
   // Call this for each fragment. One plaintext fragment makes the receiver discard the block.
   void note_fragment(const Peer& peer) noexcept;
   // Counts that a receiver does not get the block, at most once for each call.
   void note_dropped() noexcept;
+  // Returns the filler byte and the block.
+  Bytes bytes() const noexcept { return std::as_bytes(std::span(bytes_)); }
   // Returns the header option for a message with this block.
   ContextOption option_for(const Outgoing& message) const noexcept;
 

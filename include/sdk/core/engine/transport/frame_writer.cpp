@@ -175,8 +175,8 @@ Bytes FrameWriter::copy_with_trailer(const Sender::Piece& fragment) {
   const Outgoing& message = *fragment.message;
   const auto [from, to] = fragment.bytes;
   const Bytes head = message.payload.bytes().subspan(std::min(from, message.payload.size()));
-  const Bytes tail =
-      message.trailer.first(to - message.payload.size()).last(to - from - head.size());
+  const Bytes trailer = message.source->trailer().last(message.trailer_bytes);
+  const Bytes tail = trailer.first(to - message.payload.size()).last(to - from - head.size());
   std::byte* body = buffers_.emplace_back(make_block(to - from)).get();
   std::ranges::copy(tail, std::ranges::copy(head, body).out);
   return {body, to - from};

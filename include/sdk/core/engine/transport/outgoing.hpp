@@ -31,6 +31,8 @@ class MessageSource {
   // Is called for a message with Outgoing::may_have_trailer before its first fragment goes to a
   // process, and sets or removes the trailer. If it returns false, the message waits a moment.
   virtual bool settle_trailer(Outgoing& /*message*/, std::uint64_t /*now_ns*/) { return true; }
+  // Returns bytes that end with the trailer, which is a context block with an optional filler.
+  virtual Bytes trailer() const noexcept { return {}; }
 
  protected:
   ~MessageSource() = default;
@@ -46,20 +48,18 @@ struct Outgoing : InBlock {
   bool is_recorded = false;       // that piece has the flag trace
   bool is_ordered = false;  // The receiver releases it after the earlier ones of its sequence().
   std::uint32_t part = 0;
-  Payload payload;
-  // The context block follows the payload as a part of the message. Its bytes belong to `source`.
-  Bytes trailer;
+  // So many bytes of MessageSource::trailer() follow the payload as a part of the message.
+  std::uint16_t trailer_bytes = 0;
   bool may_have_trailer = false;  // MessageSource::settle_trailer() decides about it.
   bool isolates_trailer = false;  // Routers can read the fragments, so the block starts a new one.
-  std::uint64_t transfer = 0;     // set by the Sender, except for replies, parts and cancellations
+  Payload payload;
+  std::uint64_t transfer = 0;  // set by the Sender, except for replies, parts and cancellations
   MessageSource* source = nullptr;  // is null for replies, parts and cancellations
   std::uint64_t key = 0;            // routing key
   Counted memory;                   // of a reply or part
 
   // Returns the size of the message on the wire.
-  std::uint32_t size() const noexcept {
-    return payload.size() + static_cast<std::uint32_t>(trailer.size());
-  }
+  std::uint32_t size() const noexcept { return payload.size() + trailer_bytes; }
   // Returns where the block begins. Before that, an empty payload has one filler byte.
   std::uint32_t block_offset() const noexcept { return std::max(payload.size(), 1U); }
   bool is_numbered() const noexcept {
