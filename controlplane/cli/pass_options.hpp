@@ -28,6 +28,10 @@ inline constexpr Option kPassCreateOptions[] = {
     {"users", "", Form::kFlag, Kind::kText,
      "create the pass for a gateway with user sign-in; each user becomes an instance of the "
      "service"},
+    {"act-for", "SERVICE", Form::kRepeated, Kind::kText,
+     "let the service make calls for any user of this service, such as acme/prod/people; "
+     "receivers trust its word, without proof that the user has asked; may be given several "
+     "times; not with --users"},
     {"want", "PATTERN", Form::kRepeated, Kind::kText,
      "what the service may subscribe to: a selector, a field with any value, or a field pattern "
      "such as 'order.*' or '*'; may be given several times; default: none"},

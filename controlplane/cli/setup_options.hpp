@@ -76,6 +76,9 @@ inline constexpr Option kDevOptions[] = {
     {"name", "SERVICE", Form::kValue, Kind::kText,
      "with --env: print a pass for this service, such as shop or acme/prod/shop, so that "
      "statistics and handlers can tell callers apart"},
+    {"act-for", "SERVICE", Form::kRepeated, Kind::kText,
+     "let the pass make calls for any user of this service, such as people or acme/prod/people; "
+     "may be given several times"},
     {"listen", "ADDRESS", Form::kValue, Kind::kText,
      "listen address of the gateway; port 0 picks a free port; HTTP is unencrypted, even on "
      "addresses other than loopback; default: 127.0.0.1:7680, and with COMMAND a free port"},

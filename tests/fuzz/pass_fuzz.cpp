@@ -1,5 +1,5 @@
-// Reads any bytes as the text of a pass, and as its claims. A pass has exactly one text, what is
-// read can be written and read again, and no error repeats a part of a pass.
+// Reads any bytes as the text of a pass, as its claims, and as a user. A pass has exactly one text,
+// what is read can be written and read again, and no error repeats a part of a pass.
 #include <algorithm>
 #include <array>
 #include <cstddef>
@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "sluice/agent/pass.hpp"
+#include "sluice/agent/users.hpp"
 #include "tests/fuzz/fuzz.hpp"
 
 namespace sluice::agent {
@@ -42,6 +43,15 @@ void try_claims(std::string_view bytes) {
   FUZZ_REQUIRE(written.size() > kMaxClaimsBytes || read_claims(written) == *claims);
 }
 
+void try_user(std::string_view text) {
+  const auto user = parse_user(text);
+  if (!user) return;
+  FUZZ_REQUIRE(text == std::string(user->service) + '/' + std::string(user->name));
+  FUZZ_REQUIRE(sluice::check_agent_name(std::string(user->service) + "/instance"));
+  FUZZ_REQUIRE(may_act_for({.act_for = {std::string(user->service)}}, text));
+  FUZZ_REQUIRE(!may_act_for({.act_for = {std::string(user->service) + 'x'}}, text));
+}
+
 }  // namespace
 }  // namespace sluice::agent
 
@@ -49,5 +59,6 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   const std::string_view input(reinterpret_cast<const char*>(data), size);
   sluice::agent::try_text(input);
   sluice::agent::try_claims(input);
+  sluice::agent::try_user(input);
   return 0;
 }

@@ -158,7 +158,8 @@ struct Rules final : Front<api::Rules> {
 struct Passes final : Front<api::Passes> {
   using Front::Front;
   SLUICE_CALL(List, kObserves, "")
-  SLUICE_CALL(Create, kSecret, "service tenant lasts_s offer weight instances users tools reply.id")
+  SLUICE_CALL(Create, kSecret,
+              "service tenant lasts_s offer weight instances users tools act_for reply.id")
   SLUICE_CALL(Renew, kSecret, "reply.service reply.tenant lasts_s reply.id")
   SLUICE_CALL(Retire, kChanges, "")
   SLUICE_CALL(IssueJobOperatorPass, kSecret, "tenant")

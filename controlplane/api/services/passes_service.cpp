@@ -12,6 +12,7 @@
 #include "controlplane/api/jobs/job_link.hpp"
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/registry/credentials/ending_passes.hpp"
+#include "controlplane/registry/credentials/job_passes.hpp"
 #include "controlplane/registry/registry.hpp"
 #include "controlplane/registry/tenants.hpp"
 #include "sluice/agent/pass.hpp"
@@ -75,7 +76,8 @@ Result<agent::PassClaims> claims_of(const api::CreatePassRequest& request) {
       .call = {request.call().begin(), request.call().end()},
       .want = std::vector<std::string>(request.want().begin(), request.want().end()),
       .users = request.users(),
-      .tools = {request.tools().begin(), request.tools().end()}};
+      .tools = {request.tools().begin(), request.tools().end()},
+      .act_for = {request.act_for().begin(), request.act_for().end()}};
 }
 
 Result<const TenantInfo*> issuing_tenant(const Tenants& tenants, std::uint32_t number) {
@@ -149,6 +151,8 @@ Result<std::string> create(const Subsystems& subsystems, const api::CreatePassRe
     }
     claims->instances = most;
   }
+  if (!JobPasses::fits(*claims))
+    return wrong("the pass would be too long; give --act-for fewer services");
   return agent::make_pass(key_bytes(tenant.token_key), std::move(*claims));
 }
 

@@ -91,6 +91,8 @@ Result<api::CreatePassRequest> request_of(const Context& c) {
   const auto lasts_s = lifetime_s(c);
   if (!lasts_s) return std::unexpected(lasts_s.error());
   if (c.args.has("router") && !c.args.has("file")) return wrong_usage("--router needs --file");
+  if (c.args.has("users") && c.args.has("act-for"))
+    return wrong_usage("--users and --act-for cannot be combined");
   for (const std::string& router : c.args.all("router")) {
     const auto ok = is_gateway_url(router) ? Status() : check_value(Kind::kAnyRouter, router);
     if (!ok) return wrong_usage("--router: " + ok.error().message());
@@ -110,6 +112,11 @@ Result<api::CreatePassRequest> request_of(const Context& c) {
     request.add_want(typed_selector(want));
   for (const std::string& tool : c.args.all("tool"))
     request.add_tools(tool);
+  for (const std::string& service : c.args.all("act-for")) {
+    if (auto ok = agent::check_service(service); !ok)
+      return wrong_usage("--act-for: " + ok.error().message());
+    request.add_act_for(service);
+  }
   request.set_users(c.args.has("users"));
   request.set_weight(number("weight"));
   if (c.args.has("instances")) request.set_instances(number("instances"));
@@ -169,6 +176,7 @@ void write_claims(JsonWriter& json, const agent::PassClaims& claims) {
   json.list("offer", claims.offer).member("weight", claims.weight);
   if (!claims.call.empty()) json.list("call", claims.call);
   if (!claims.tools.empty()) json.list("tools", claims.tools);
+  if (!claims.act_for.empty()) json.list("act_for", claims.act_for);
   json.member("users", claims.users).member("sealed", claims.sealed);
   json.list("want", wants_of(claims));
   json.member("instances", claims.instances);
@@ -203,6 +211,8 @@ std::string claims_text(const agent::PassClaims& claims, const Paint& paint) {
                                               fmt::join(claims.tools, " "))));
   }
   if (claims.users) fields.add("users", "its instances are users who sign in at a gateway");
+  if (!claims.act_for.empty())
+    fields.add("may act for", fmt::format("any user of {}", fmt::join(claims.act_for, " ")));
   if (claims.sealed) fields.add("encrypted", "its agents neither make nor accept plaintext calls");
   if (claims.has_unknown)
     fields.add("more", paint.warn("contains claims that only a newer release understands"));
@@ -225,6 +235,7 @@ std::vector<std::pair<std::string_view, std::string>> permissions_of(agent::Pass
           {"highest weight", std::to_string(claims.weight)},
           {"instances", with_commas(claims.instances)},
           {"users", claims.users ? "yes" : "no"},
+          {"may act for", list(claims.act_for, "nobody")},
           {"encrypted", claims.sealed ? "yes" : "no"}};
 }
 
@@ -338,6 +349,10 @@ Outcome pass_create(Context& c) {
   if (c.args.has("want") && !pass->claims.want) {
     return fail(ErrorCode::kUnsupported,
                 "the router's release does not support --want; upgrade it");
+  }
+  if (pass->claims.act_for != c.args.all("act-for")) {
+    return fail(ErrorCode::kUnsupported,
+                "the router's release does not support --act-for; upgrade it");
   }
   if (to_file) {
     const std::string text =

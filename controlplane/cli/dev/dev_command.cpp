@@ -76,10 +76,16 @@ Result<std::string> folder_to_ask(const Context& c) {
   return state_of(named) != State::kStopped ? named : usual_folder();
 }
 
-Status replace_pass(Variables& variables, const std::string& folder, const std::string& service) {
+PassHolder holder_of(const Context& c) {
+  PassHolder holder{.act_for = c.args.all("act-for")};
+  if (c.args.has("name")) holder.name = c.args.text("name");
+  return holder;
+}
+
+Status replace_pass(Variables& variables, const std::string& folder, const PassHolder& holder) {
   const auto config = config::load(fmt::format("{}/{}", folder, kRouterFile), config::Files::kSkip);
   if (!config) return std::unexpected(config.error());
-  const auto pass = create_pass(*config, service);
+  const auto pass = create_pass(*config, holder);
   if (!pass) return std::unexpected(pass.error());
   for (auto& [name, value] : variables)
     if (name == "SLUICE_PASS") value = *pass;
@@ -91,8 +97,8 @@ Outcome print_variables(Context& c) {
   if (c.args.has("COMMAND") || c.args.has("listen") || c.args.has("share") || c.args.has("mcp") ||
       c.args.has("seal"))
     return wrong_usage(
-        "--env only prints environment variables, so it can be combined only with --dir and "
-        "--name");
+        "--env only prints environment variables, so it can be combined only with --dir, "
+        "--name and --act-for");
   const auto folder = folder_to_ask(c);
   if (!folder) return std::unexpected(folder.error());
   // A script may ask before its `sluice dev &` has begun.
@@ -111,8 +117,8 @@ Outcome print_variables(Context& c) {
     if (sign != std::string::npos)
       variables.emplace_back(line.substr(0, sign), line.substr(sign + 1));
   }
-  if (c.args.has("name")) {
-    if (auto ok = replace_pass(variables, *folder, c.args.text("name")); !ok)
+  if (c.args.has("name") || c.args.has("act-for")) {
+    if (auto ok = replace_pass(variables, *folder, holder_of(c)); !ok)
       return std::unexpected(ok.error());
   }
   // The JSON describes only the router, because programs pass it on to other environments.
@@ -228,7 +234,8 @@ Outcome run_router(Context& c, const std::string& program, bool& was_interrupted
   Addresses addresses{.console = console->endpoint};
   if (const auto& port = *gateway) addresses.gateway = port->endpoint;
   Processes processes(folder);
-  const auto variables = start_router(folder, processes, addresses, c.args.text("seal"));
+  const auto variables =
+      start_router(folder, processes, addresses, c.args.text("seal"), holder_of(c));
   Result<McpServers> servers = McpServers();
   if (variables && c.args.has("mcp") && processes.stop_signal() == 0)
     servers = start_mcp_servers(processes, past_proxies(*variables), c.args.text("mcp"));

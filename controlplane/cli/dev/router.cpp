@@ -20,10 +20,19 @@ namespace {
 
 constexpr std::string_view kAgentFile = "dev.agent";
 
+std::string service_of(const std::string& name) {
+  return name.contains('/') ? name : "dev/dev/" + name;
+}
+
 class Starter {
  public:
-  Starter(Folder& folder, Processes& processes, const Addresses& addresses, config::Config config)
-      : folder_(folder), processes_(processes), addresses_(addresses), config_(std::move(config)) {}
+  Starter(Folder& folder, Processes& processes, const Addresses& addresses,
+          const PassHolder& holder, config::Config config)
+      : folder_(folder),
+        processes_(processes),
+        addresses_(addresses),
+        holder_(holder),
+        config_(std::move(config)) {}
 
   Result<Variables> run() {
     for (const auto step : {&Starter::start_daemons, &Starter::make_pass, &Starter::start_gateway,
@@ -61,7 +70,7 @@ class Starter {
   }
 
   Status make_pass() {
-    const auto pass = create_pass(config_, "agent");
+    const auto pass = create_pass(config_, holder_);
     if (!pass) return std::unexpected(pass.error());
     pass_ = *pass;
     const std::string text = fmt::format("pass: {}\nrouters: {}\n", pass_, socket_);
@@ -116,6 +125,7 @@ class Starter {
   Folder& folder_;
   Processes& processes_;
   const Addresses& addresses_;
+  const PassHolder& holder_;
   const config::Config config_;
   const std::string file_ = folder_.file(kRouterFile);
   const std::string socket_ = folder_.socket_of(setup::local_port_of(config_)->name);
@@ -135,11 +145,13 @@ Status check_installed(const std::string& program, std::string_view package) {
   return fail(ErrorCode::kNotFound, fmt::format("{} is missing; {}", program, remedy));
 }
 
-Result<std::string> create_pass(const config::Config& config, const std::string& name) {
+Result<std::string> create_pass(const config::Config& config, const PassHolder& holder) {
   if (config.tenants.empty()) return fail(ErrorCode::kNotFound, "the router has no tenant");
   constexpr std::uint64_t kLastsS = 365 * 86'400ULL;
   api::CreatePassRequest request;
-  request.set_service(name.contains('/') ? name : "dev/dev/" + name);
+  request.set_service(service_of(holder.name));
+  for (const std::string& name : holder.act_for)
+    request.add_act_for(service_of(name));
   request.set_tenant(config.tenants.front().id);
   request.set_lasts_s(kLastsS);
   request.add_offer("**");
@@ -152,10 +164,10 @@ Result<std::string> create_pass(const config::Config& config, const std::string&
 }
 
 Result<Variables> start_router(Folder& folder, Processes& processes, const Addresses& addresses,
-                               const std::string& seal) {
+                               const std::string& seal, const PassHolder& holder) {
   auto config = configure_router(folder, seal);
   if (!config) return std::unexpected(config.error());
-  return Starter(folder, processes, addresses, std::move(*config)).run();
+  return Starter(folder, processes, addresses, holder, std::move(*config)).run();
 }
 
 }  // namespace sluice::cli::dev

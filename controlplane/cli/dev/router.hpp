@@ -4,6 +4,7 @@
 
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "config/config.hpp"
 #include "controlplane/cli/dev/folder.hpp"
@@ -17,9 +18,14 @@ inline constexpr std::string_view kEcho = "dev/echo";  // a capability that alwa
 // Fails unless this daemon of Sluice is installed.
 Status check_installed(const std::string& program, std::string_view package);
 
-// Asks the running router for a pass that allows everything. `name` is a full service name, or the
-// last part of dev/dev/NAME.
-Result<std::string> create_pass(const config::Config& config, const std::string& name);
+// Each name is a full service name, or the last part of dev/dev/NAME.
+struct PassHolder {
+  std::string name = "agent";
+  std::vector<std::string> act_for = {};
+};
+
+// Asks the running router for a pass that may serve, subscribe to and call everything.
+Result<std::string> create_pass(const config::Config& config, const PassHolder& holder);
 
 struct Addresses {
   std::optional<Endpoint> gateway;  // nullopt: it is not installed
@@ -29,6 +35,6 @@ struct Addresses {
 // Returns the variables by which programs find the router. They mean nothing if `processes` has got
 // a signal to stop. `seal`: as for configure_router().
 Result<Variables> start_router(Folder& folder, Processes& processes, const Addresses& addresses,
-                               const std::string& seal);
+                               const std::string& seal, const PassHolder& holder);
 
 }  // namespace sluice::cli::dev

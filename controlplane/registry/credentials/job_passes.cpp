@@ -26,6 +26,16 @@ agent::PassClaims internal_claims(std::uint32_t tenant, std::string_view service
           .want = std::vector<std::string>()};
 }
 
+agent::PassClaims job_claims(const agent::PassClaims& submitter) {
+  agent::PassClaims claims = internal_claims(submitter.tenant, submitter.service);
+  claims.id = submitter.id;
+  claims.issued_s = submitter.issued_s;
+  claims.expires_s = submitter.expires_s;
+  claims.sealed = submitter.sealed;
+  claims.act_for = submitter.act_for;
+  return claims;
+}
+
 const Revocations::Record* revocation_of(const Revocations& revocations,
                                          const agent::PassClaims& claims) {
   const std::string holders = claims.service + "/*";
@@ -77,13 +87,13 @@ Result<std::string> JobPasses::for_job(std::uint32_t tenant, std::string_view su
   if (key == nullptr) return deny("was made with a key that has been removed");
   if (given->has_unknown)
     return fail(ErrorCode::kUnavailable, "the pass has a claim of a later release");
+  return agent::make_pass(job_passes::bytes_of(*key), job_passes::job_claims(*given));
+}
 
-  agent::PassClaims claims = job_passes::internal_claims(tenant, given->service);
-  claims.id = given->id;
-  claims.issued_s = given->issued_s;
-  claims.expires_s = given->expires_s;
-  claims.sealed = given->sealed;
-  return agent::make_pass(job_passes::bytes_of(*key), std::move(claims));
+bool JobPasses::fits(const agent::PassClaims& submitter) {
+  agent::PassClaims claims = job_passes::job_claims(submitter);
+  claims.key = UINT32_MAX;  // A renewal can change the key, and this id has the longest encoding.
+  return agent::write_claims(claims).size() <= agent::kMaxClaimsBytes;
 }
 
 bool JobPasses::is_revoked(std::string_view submitter) const {

@@ -10,6 +10,10 @@
 #include "controlplane/registry/revocations.hpp"
 #include "controlplane/registry/tenants.hpp"
 
+namespace sluice::agent {
+struct PassClaims;
+}
+
 namespace sluice::controlplane {
 
 class JobPasses {
@@ -21,6 +25,8 @@ class JobPasses {
   // good.
   Result<std::string> for_job(std::uint32_t tenant, std::string_view submitter,
                               std::uint64_t now_s) const;
+  // Returns whether the job pass for these claims stays within the size limit of a pass.
+  static bool fits(const agent::PassClaims& submitter);
   Result<std::string> for_daemon(std::uint32_t tenant, std::uint64_t now_s) const;
   Result<std::string> for_operator(std::uint32_t tenant, std::uint64_t now_s);
   // Returns whether the pass has been revoked or its key removed, even if it has also expired.

@@ -125,6 +125,9 @@ done
 named=$(s dev --env --name shop --json | query .SLUICE_PASS)
 "${shell[@]}" "SLUICE_PASS=$named" sluice ask @dev/echo --data hi >/dev/null
 check "--name names a caller" wait_for says dev/dev/shop s service show dev/echo
+acting=$(s dev --env --act-for shop --json | query .SLUICE_PASS)
+is "--act-for lets a pass name users" \
+  "$("${shell[@]}" "SLUICE_PASS=$acting" sluice ask @dev/echo --data hi --for-user dev/dev/shop/ann)" hi
 stop survivor
 stop dev
 

@@ -49,6 +49,8 @@ constexpr Example kCommandExamples[] = {
      "  --router /run/sluice/local/local --file shop.agent"},
     {"pass create", "Print a pass for an HTTP client that may call only @orders",
      "sluice pass create acme/prod/web --tenant 1 --call orders --lasts 8h"},
+    {"pass create", "Print a pass for a service that makes calls for signed-in users",
+     "sluice pass create acme/prod/desk --tenant 1 --act-for acme/prod/people"},
     {"pass renew", "Renew a pass for 90 days from now", "sluice pass renew orders.agent --days 90"},
     {"pass show", "Show when a pass expires", "sluice pass show orders.agent"},
     {"pass list", "List the passes that expire soon", "sluice pass list --expiring"},

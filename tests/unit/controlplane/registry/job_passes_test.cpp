@@ -118,6 +118,26 @@ TEST_F(JobPassTest, KeepsTheIdentityAndDropsTheScopes) {
   EXPECT_EQ(join(parsed(job()), "job-1"), agent::OK);
 }
 
+TEST_F(JobPassTest, ActsForTheSameUsersAsTheSubmitter) {
+  EXPECT_TRUE(parsed(job()).claims.act_for.empty());
+  claims_.act_for = {"acme/prod/people", "acme/prod/web"};
+  EXPECT_EQ(parsed(job()).claims.act_for, claims_.act_for);
+  EXPECT_EQ(join(parsed(job()), "job-1"), agent::OK);
+  EXPECT_TRUE(daemon().claims.act_for.empty());
+  EXPECT_TRUE(parsed(passes_.for_operator(1, now_s())).claims.act_for.empty());
+}
+
+TEST_F(JobPassTest, IsIssuedForEveryPassThatFits) {
+  claims_.offer.clear();
+  claims_.act_for = {"a/b/" + std::string(190, 'c'), "a/b/c"};
+  for (; JobPasses::fits(claims_); claims_.act_for.back() += 'c')
+    ASSERT_EQ(verdict(), "issued") << claims_.act_for.back().size();
+  // The submitter's own pass still has room, because it lacks the marks of a job pass.
+  claims_.act_for.back() += "cccc";
+  EXPECT_EQ(ordinary().claims.act_for, claims_.act_for);
+  EXPECT_FALSE(job());
+}
+
 TEST_F(JobPassTest, EndsWithTheSubmittersKey) {
   const std::string before = job().value();
   tenants_[1].previous_token_key = std::exchange(tenants_[1].token_key, kNextKey);
