@@ -143,7 +143,7 @@ void Scheduler::delivered(std::uint64_t token) {
   if (attempt == attempts_.end()) return;
   accepted(token);
   std::string().swap(attempt->second.job->body->payload);
-  set_memory(attempt->second, kBodyBytes);
+  set_memory(attempt->second, attempt->second.job->metadata_bytes + kBodyBytes);
 }
 
 void Scheduler::busy(std::uint64_t token) {

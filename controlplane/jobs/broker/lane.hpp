@@ -45,6 +45,7 @@ struct OpenJob {
   // Counts the worker shutdowns since the last checkpoint that did not cost the job an attempt.
   std::uint8_t shutdowns = 0;
   bool is_blocked = false;  // The database did not return the payload for the latest attempt.
+  std::uint16_t metadata_bytes = 0;
   // The body is in memory during an attempt, and before one if the scheduler's cache has room.
   std::unique_ptr<Body> body;
 

@@ -24,7 +24,8 @@ void Scheduler::add(const LaneKey& lane, Header header, const Terms& terms,
   OpenJob& job = jobs_[header.id];
   job = {.header = header,
          .lane = &entry->second,
-         .priority = static_cast<std::uint8_t>(terms.priority())};
+         .priority = static_cast<std::uint8_t>(terms.priority()),
+         .metadata_bytes = static_cast<std::uint16_t>(terms.metadata().size())};
   use_pass(job, terms);
   // A job behind a long backlog would occupy the cache for too long.
   if (++job.lane->jobs <= 1000 && payload && header.due_ms <= now_ms() &&

@@ -84,8 +84,8 @@ class Scheduler {
  private:
   static constexpr std::int64_t kMaxAttemptBytes = 256 << 20;
   static constexpr std::int64_t kMaxCacheBytes = 32 << 20;
-  static constexpr std::int64_t kBodyBytes =
-      4096;  // A body without its payload is about this large.
+  // A body without its payload and metadata is about this large.
+  static constexpr std::int64_t kBodyBytes = 4096;
 
   struct Attempt {
     OpenJob* job = nullptr;
@@ -102,7 +102,7 @@ class Scheduler {
   };
 
   static std::int64_t memory_of(const OpenJob& job) noexcept {
-    return job.header.data_bytes + kBodyBytes;
+    return job.header.data_bytes + job.metadata_bytes + kBodyBytes;
   }
   std::int64_t now_ms() const noexcept { return ledger_.clock().now_ms(); }
   // Links the job to the pass in `terms`, and lets the job expire no later than that pass.

@@ -4,8 +4,10 @@
 #include <fmt/ranges.h>
 #include <algorithm>
 #include "config/jobs.hpp"
+#include "sdk/core/engine/common/call_context.hpp"
 #include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/agent/users.hpp"
 
 namespace sluice::jobs {
 namespace {
@@ -121,7 +123,11 @@ void JobService::begin(Exchange& exchange) {
             exchange, Code::kDenied,
             "a job runs with the rights of a service, so submit it with that service's pass");
       request.id = ledger_.vault().job_id(exchange.lane, request.key);
-      if (authorize(exchange, exchange.lane)) look_up(exchange, &JobService::submit);
+      request.terms.set_metadata(agentlib::metadata_of(*exchange.message).text());
+      if (const agentlib::User* user = agentlib::user_of(*exchange.message))
+        request.terms.set_user(user->text());
+      if (authorize(exchange, exchange.lane) && authorize_user(exchange, request.terms))
+        look_up(exchange, &JobService::submit);
       return;
     case JobRequest::kResult:
       return await_end(exchange);
@@ -216,6 +222,15 @@ bool JobService::authorize(const Exchange& exchange, const LaneKey& job) {
   return false;
 }
 
+bool JobService::authorize_user(const Exchange& exchange, const Terms& terms) {
+  if (terms.user().empty() || is_operator(exchange.lane) ||
+      agent::may_act_for(exchange.message->caller->claims(), terms.user()))
+    return true;
+  reject(exchange, Code::kDenied,
+         "this pass may not act for the job's user; see --act-for in 'sluice pass create --help'");
+  return false;
+}
+
 DatabaseQueue::OnCommit JobService::schedule_on_commit(const Exchange& exchange, const JobRow& row,
                                                        const Terms& terms) {
   return [this, number = exchange.number, row, terms] {
@@ -229,7 +244,7 @@ DatabaseQueue::OnCommit JobService::schedule_on_commit(const Exchange& exchange,
 }
 
 std::string JobService::confirmation_of(const JobRow& row, const Terms& terms) {
-  StatusLine line = status_.brief(row);
+  StatusLine line = status_.brief(row, terms);
   if (const OpenJob* job = scheduler_.find(row.header.id);
       job != nullptr && job->ends_ms < terms.ends_ms()) {
     line.add("warning",
@@ -255,6 +270,8 @@ void JobService::submit(Exchange& exchange, JobRow* row) {
     if (row->lane != exchange.lane || (stored && stored->payload_hash() != terms.payload_hash()))
       return reject(exchange, Code::kKeyReused,
                     "the key belongs to a job with another destination or payload");
+    if (stored && stored->user() != terms.user())
+      return reject(exchange, Code::kKeyReused, "the key belongs to a job for another user");
     return reply(exchange.number, confirmation_of(*row, stored.value_or(Terms())));
   }
   const agent::PassClaims& claims = exchange.message->caller->claims();
@@ -285,9 +302,10 @@ void JobService::submit(Exchange& exchange, JobRow* row) {
 void JobService::show(Exchange& exchange, JobRow* row) {
   if (row == nullptr) return reject_unknown(exchange);
   if (!authorize(exchange, row->lane)) return;
+  const Terms terms = ledger_.terms_of(*row).value_or(Terms());
   if (exchange.request.operation == JobRequest::kResult && row->header.state == State::kDone) {
     if (const auto result = ledger_.result_of(*row)) {
-      StatusLine line = status_.brief(*row);
+      StatusLine line = status_.brief(*row, terms);
       line.add("type", result->type()).add("from", result->from());
       if (!result->chunks().empty()) line.add("chunks", result->chunks());
       return reply(exchange.number, line.finish(result->data()));
@@ -296,12 +314,12 @@ void JobService::show(Exchange& exchange, JobRow* row) {
     return look_up(exchange, &JobService::show, Kind::kResult);
   }
   if (exchange.request.operation == JobRequest::kRetry)
-    return reply(exchange.number, confirmation_of(*row, ledger_.terms_of(*row).value_or(Terms())));
+    return reply(exchange.number, confirmation_of(*row, terms));
   if (exchange.request.operation != JobRequest::kStatus)
-    return reply(exchange.number, status_.brief(*row).finish());
-  const Terms terms = ledger_.terms_of(*row).value_or(Terms());
-  reply(exchange.number, status_.detailed(*row, terms, exchange.view)
-                             .finish(status_.history(*row, terms, exchange.view)));
+    return reply(exchange.number, status_.brief(*row, terms).finish());
+  StatusLine line = status_.detailed(*row, terms, exchange.view);
+  if (!terms.metadata().empty()) line.add("metadata", terms.metadata());
+  reply(exchange.number, line.finish(status_.history(*row, terms, exchange.view)));
 }
 
 void JobService::await_end(Exchange& exchange) {
@@ -361,6 +379,7 @@ void JobService::renew(const Exchange& exchange, OpenJob& job, const JobRow& row
   const bool lasts = claims.expires_s >= old.expires_s ||
                      ledger_.clock().from_unix_s(claims.expires_s) >= job.ends_ms;
   auto terms = ledger_.terms_of(row);
+  if (terms && !authorize_user(exchange, *terms)) return;
   if (terms && lasts && !is_operator(exchange.lane) && old.denial.empty()) {
     terms->set_claims(stored_claims(claims));
     if (terms->claims() != job.pass->first) scheduler_.renew(job, *terms);
@@ -375,6 +394,7 @@ void JobService::retry(Exchange& exchange, JobRow* row) {
   if (!authorize(exchange, row->lane)) return;
   auto terms = ledger_.terms_of(*row);
   if (!terms) return reject(exchange, Code::kConflict, damage_failure().text);
+  if (!authorize_user(exchange, *terms)) return;
   if (std::string limit = ledger_.usage().exceeded(row->lane, std::nullopt); !limit.empty())
     return reject(exchange, Code::kLimit, std::move(limit));
   Header next = row->header;
@@ -421,7 +441,7 @@ void JobService::read_payload(Exchange& exchange, JobRow* row) {
   const auto terms = ledger_.terms_of(*row);
   const auto payload = ledger_.data_of(*row);
   if (!terms || !payload) return reject(exchange, Code::kConflict, damage_failure().text);
-  reply(exchange.number, status_.brief(*row).add("type", terms->type()).finish(*payload));
+  reply(exchange.number, status_.brief(*row, *terms).add("type", terms->type()).finish(*payload));
 }
 
 void JobService::list(const Exchange& exchange) {

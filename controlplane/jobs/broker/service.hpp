@@ -74,6 +74,9 @@ class JobService {
   void reject_unknown(const Exchange& exchange);
   // Unless the caller has the rights to the job, this rejects the request and returns false.
   bool authorize(const Exchange& exchange, const LaneKey& job);
+  // Does the same unless the caller's pass, which the job is about to take, covers the job's user.
+  // The operator needs no such right, because the job then keeps its pass.
+  bool authorize_user(const Exchange& exchange, const Terms& terms);
   // Returns the reply to a submission or retry: the job's status, with a warning if the pass
   // expires before the job's lifetime, or if the job will not run.
   std::string confirmation_of(const JobRow& row, const Terms& terms);
@@ -87,8 +90,8 @@ class JobService {
   // Gives an open job its submitter's current pass, unless that would end the job sooner.
   void renew(const Exchange& exchange, OpenJob& job, const JobRow& row);
 
-  // Stores a new job. If the idempotency key has a job with the same destination and payload, it
-  // confirms that job instead.
+  // Stores a new job. If the idempotency key has a job with the same destination, payload and user,
+  // it confirms that job instead.
   void submit(Exchange& exchange, JobRow* row);
   // Replies with the job's status, and with its result if that was requested.
   void show(Exchange& exchange, JobRow* row);

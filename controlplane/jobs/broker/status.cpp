@@ -19,12 +19,13 @@ void StatusWriter::add_due_in(StatusLine& line, const Header& job) const {
     line.add_seconds("due_in", static_cast<std::uint64_t>(left_ms));
 }
 
-StatusLine StatusWriter::brief(const JobRow& row, ConsoleView view) const {
+StatusLine StatusWriter::brief(const JobRow& row, const Terms& terms, ConsoleView view) const {
   const OpenJob* open = open_job(row);
   const Header& job = open != nullptr ? open->header : row.header;
   StatusLine line(view);
   line.add("id", to_string(job.id)).add("state", kStateNames[std::to_underlying(job.state)]);
   line.add("to", row.lane.destination).add("service", row.lane.service);
+  if (!terms.user().empty()) line.add("user", terms.user());
   line.add("attempt", job.attempts + (job.state == State::kRunning ? 1U : 0U));
   if (job.state == State::kWaiting) {
     add_time(line, "due", job.due_ms);
@@ -41,7 +42,7 @@ StatusLine StatusWriter::brief(const JobRow& row, ConsoleView view) const {
 }
 
 StatusLine StatusWriter::detailed(const JobRow& row, const Terms& terms, ConsoleView view) const {
-  StatusLine line = brief(row, view);
+  StatusLine line = brief(row, terms, view);
   if (ledger_.keeps_due_time(row, terms)) add_time(line, "due", row.header.due_ms);
   if (row.header.state >= State::kFailed && Ledger::has_chosen_due_time(row.header, terms))
     add_due_in(line, row.header);

@@ -13,7 +13,7 @@ class StatusWriter {
   StatusWriter(Ledger& ledger, Scheduler& scheduler) : ledger_(ledger), scheduler_(scheduler) {}
 
   // Returns the fields that every reply about a job has.
-  StatusLine brief(const JobRow& row, ConsoleView view = {}) const;
+  StatusLine brief(const JobRow& row, const Terms& terms, ConsoleView view = {}) const;
   // Adds the facts of the submission, and why the job waits.
   StatusLine detailed(const JobRow& row, const Terms& terms, ConsoleView view) const;
   // Returns one line for each of the last attempts, including a running one.

@@ -76,6 +76,8 @@ void Dispatcher::submit(Attempt& attempt) {
   options->priority = static_cast<std::uint8_t>(terms.priority());
   options->silence_ns = 15 * kNsPerSecond;
   options->trace = parse_traceparent(terms.traceparent(), terms.tracestate());
+  // Like an inherited user, this one is omitted if an older release has issued the job pass.
+  options->context = agentlib::parse_context(terms.metadata(), terms.user()).value_or(nullptr);
   options->header_option = std::as_bytes(std::span(&attempt.option, 1));
   options->retry = &kAttemptRetries;
   options->observer = &attempt.progress;

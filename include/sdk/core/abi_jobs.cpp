@@ -94,7 +94,7 @@ std::expected<job_client::Reply, Failure> ask_in_attempt(const Message& attempt,
   request.fields["token"] = std::to_string(attempt.job->token.get());
   if (request.op == "save") request.fields["number"] = std::to_string(agent.core->next_save());
   sluice_call base{};
-  base.flags = SLUICE_NESTED;
+  base.flags = SLUICE_NESTED | SLUICE_METADATA | SLUICE_FOR_USER;  // The daemon needs neither.
   base.parent = &attempt;
   return job_client::perform(&agent, request, base);
 }

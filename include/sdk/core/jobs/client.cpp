@@ -90,7 +90,8 @@ std::expected<Reply, Failure> call_daemon(sluice_agent* agent, const Operation::
   call.timeout_ms = next.timeout_ms;
   call.wait_ms = next.wait_ms;
   call.conversation = call.type = call.silence_ms = 0;
-  call.flags &= SLUICE_NESTED | SLUICE_TRACEPARENT | SLUICE_TRACESTATE | SLUICE_TRACE;
+  call.flags &= SLUICE_NESTED | SLUICE_TRACEPARENT | SLUICE_TRACESTATE | SLUICE_TRACE |
+                SLUICE_METADATA | SLUICE_FOR_USER;
   call.flags |= SLUICE_ANSWER_WANTED | SLUICE_AWAITED | SLUICE_PATIENT;
   sluice_event event{};
   const std::uint64_t id = sluice_submit(agent, &call, &event.error);

@@ -12,6 +12,7 @@
 
 #include "config/jobs.hpp"
 #include "controlplane/jobs/broker/broker.hpp"
+#include "sdk/core/engine/common/call_context.hpp"
 #include "sdk/core/engine/server/access.hpp"
 #include "sluice/agent/pass.hpp"
 
@@ -104,6 +105,7 @@ class Daemon final : public WorkerTransport {
     if (!pass.service.empty())
       message->caller = std::make_shared<agentlib::PeerIdentity>(
           pass.service + "/1", "", std::make_shared<agent::PassClaims>(pass), false, 0);
+    message->context = std::exchange(next_context, nullptr);
     auto answer = std::make_shared<Answer>();
     broker.handle(std::move(message), [answer](const Reply& reply) {
       std::string_view rest = reply ? *reply : reply.error().text;
@@ -132,6 +134,7 @@ class Daemon final : public WorkerTransport {
   bool has_replicas = true;
   bool is_sticky = false;
   std::uint64_t last_request = 0;
+  agentlib::ContextPtr next_context;      // The next request has this metadata and user.
   std::map<std::uint64_t, Offer> offers;  // by token
   std::map<Replica, std::int64_t> avoided_until_ms;
   std::function<Fault()> next_fault = [] { return Fault::kNone; };
