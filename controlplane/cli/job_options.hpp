@@ -3,6 +3,7 @@
 #pragma once
 
 #include "controlplane/cli/config_options.hpp"
+#include "controlplane/cli/message_options.hpp"
 #include "controlplane/cli/shell/command.hpp"
 
 namespace sluice::cli {
@@ -61,6 +62,8 @@ inline constexpr Option kJobSubmitOptions[] = {
     {"type", "NUMBER", Form::kValue, Kind::kNumber, "the application's message type", "0"},
     {"conversation", "NAME", Form::kValue, Kind::kText,
      "with policy hash or range, jobs of one conversation go to the same replica"},
+    kMetadata,
+    kForUser,
     {"traceparent", "TEXT", Form::kValue, Kind::kAnyText,
      "W3C traceparent value for the job's attempts; an invalid value is ignored"},
     kJobWait,

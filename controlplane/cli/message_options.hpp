@@ -46,6 +46,14 @@ inline constexpr Option kPayload{"data", "TEXT", Form::kValue, Kind::kAnyText,
                                  "payload of the message, or @FILE to read it from a file"};
 inline constexpr Option kLiteralPayload{"text", "TEXT", Form::kValue, Kind::kAnyText,
                                         "like --data, but a leading @ is part of the payload"};
+inline constexpr Option kMetadata{
+    "metadata", "KEY=VALUE", Form::kRepeated, Kind::kAnyText,
+    "metadata entry, which the handler and its nested calls receive; needs encryption; may be "
+    "given several times"};
+inline constexpr Option kForUser{
+    "for-user", "USER", Form::kValue, Kind::kText,
+    "act for this user, such as acme/prod/people/ann; needs encryption, and a pass whose "
+    "--act-for names the user's service"};
 
 inline constexpr Parameter kAskParameters[] = {
     {"DESTINATION", Kind::kCallee,
@@ -63,6 +71,8 @@ inline constexpr Option kAskOptions[] = {
      "0 to 7; a replica serves queued requests with a higher priority first", "3"},
     {"wait", "SECONDS", Form::kValue, Kind::kDuration,
      "how long to wait for the agent, or the first replica of the capability, to register", "2"},
+    kMetadata,
+    kForUser,
     {"traceparent", "TEXT", Form::kValue, Kind::kAnyText,
      "W3C traceparent value to send with the request; an invalid value is ignored"},
     {"trace", "", Form::kFlag, Kind::kText,
@@ -109,6 +119,8 @@ inline constexpr Option kSendOptions[] = {
      "size of the payload; if given, --data is cut or padded to this size", "64"},
     kPayload,
     kLiteralPayload,
+    kMetadata,
+    kForUser,
     {"class", "0-7", Form::kValue, Kind::kClass, "traffic class, 7 is the highest", "3"},
     {"lifetime", "SECONDS", Form::kValue, Kind::kDuration,
      "time after which a message is no longer delivered; rounded up to a power of two in ms; 0: no "
@@ -159,6 +171,6 @@ inline constexpr Option kListenOptions[] = {
     {"timeout", "SECONDS", Form::kValue, Kind::kDuration, "stop after this time"},
     {"no-answer", "", Form::kFlag, Kind::kText,
      "do not acknowledge or answer messages from SDK agents; only count their datagrams"},
-    {"show", "", Form::kFlag, Kind::kText, "print each message"}};
+    {"show", "", Form::kFlag, Kind::kText, "print each message, with its user and metadata"}};
 
 }  // namespace sluice::cli

@@ -213,11 +213,13 @@ Outcome pause_or_resume(Context& c, std::string_view op) {
 
 Outcome job_submit(Context& c) {
   if (auto ok = check_agent_is_given(c); !ok) return std::unexpected(ok.error());
+  const auto context = GivenContext::of(c.args);
+  if (!context) return std::unexpected(context.error());
   const auto data = request_data(c);
   if (!data) return std::unexpected(data.error());
   const auto fields = job::submission_of(c.args);
   job::Session session(c);
-  const auto reply = session.perform("submit", fields, *data);
+  const auto reply = session.perform("submit", fields, *data, *context);
   if (!reply && reply.error().code() == ErrorCode::kTimeout) {
     return fail(ErrorCode::kTimeout,
                 fmt::format("{}; the job may have been stored, so repeat the command with --key {}",

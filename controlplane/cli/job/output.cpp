@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "sluice/base/baggage.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::cli::job {
@@ -41,6 +42,15 @@ JsonWriter& write_error(JsonWriter& json, const std::optional<agentlib::Failure>
   return json.member("code", std::uint32_t{error->code}).end_object();
 }
 
+void write_metadata(JsonWriter& json, std::string_view text) {
+  const auto metadata = Baggage::parse(text);
+  if (!metadata || metadata->empty()) return;
+  json.key("metadata").begin_object();
+  for (const auto& [key, value] : metadata->entries())
+    json.member(key, value);
+  json.end_object();
+}
+
 }  // namespace
 
 std::string failure_text(const agentlib::Failure& failure) {
@@ -55,6 +65,8 @@ std::string status_text(const job_client::JobStatus& job, const Paint& paint) {
   if (!job.obstacle.empty()) fields.add("because", obstacle_text(job));
   fields.add("to", printable(job.to));
   fields.add("submitter", printable(job.service));
+  if (!job.user.empty()) fields.add("user", printable(job.user));
+  if (!job.metadata.empty()) fields.add("metadata", printable(job.metadata));
   if (!job.pass.empty()) fields.add("pass", printable(job.pass));
   if (!job.key.empty()) fields.add("key", printable(job.key));
   if (job.size) fields.add("size", bytes_text(*job.size));
@@ -69,15 +81,16 @@ std::string status_text(const job_client::JobStatus& job, const Paint& paint) {
 std::string table_text(std::span<const job_client::JobStatus> all, const Paint& paint) {
   constexpr std::size_t kErrorBytes = 60;
   constexpr std::size_t kKeyBytes = 40;
-  Table table(
-      {"ID", "STATE", "TO", "SUBMITTER", ">ATTEMPTS", "DUE", "LAST ERROR", "KEY", "BECAUSE"});
+  Table table({"ID", "STATE", "TO", "SUBMITTER", "USER", ">ATTEMPTS", "DUE", "LAST ERROR", "KEY",
+               "BECAUSE"});
   for (const auto& job : all) {
     table.row({printable(job.id), painted_state(job.state, paint), printable(job.to),
-               printable(job.service), std::to_string(job.attempt), time_or_nothing(job.due_ms),
+               printable(job.service), printable(job.user), std::to_string(job.attempt),
+               time_or_nothing(job.due_ms),
                job.error ? agentlib::shortened(failure_text(*job.error), kErrorBytes) : "",
                agentlib::shortened(printable(job.key), kKeyBytes), obstacle_text(job)});
   }
-  for (const char* heading : {"DUE", "LAST ERROR", "KEY", "BECAUSE"})
+  for (const char* heading : {"USER", "DUE", "LAST ERROR", "KEY", "BECAUSE"})
     table.drop_if_empty(heading);
   return table.text(paint);
 }
@@ -94,6 +107,8 @@ JsonWriter& write_status(JsonWriter& json, const job_client::JobStatus& job) {
   json.member("service", job.service).member("attempt", job.attempt);
   json.member("due_ns", job.due_ms * kNsPerMs).member("ends_ns", job.ends_ms * kNsPerMs);
   write_error(json, job.error);
+  if (!job.user.empty()) json.member("user", job.user);
+  write_metadata(json, job.metadata);
   if (!job.key.empty()) json.member("key", job.key);
   if (job.size) json.member("bytes", *job.size);
   if (job.submitted_ms != 0) json.member("submitted_ns", job.submitted_ms * kNsPerMs);

@@ -72,13 +72,15 @@ Result<Reply> Session::view(const job_client::Request& request) {
   return Reply{.fields = *std::move(fields), .bytes = rest};
 }
 
-Result<Reply> Session::call(const job_client::Request& request) {
+Result<Reply> Session::call(const job_client::Request& request, const GivenContext& context) {
   if (c_.args.has("read-only")) return view(request);
   const std::string traceparent = c_.args.text("traceparent");
   sluice_call base{};
   base.flags = SLUICE_TRACEPARENT;
   base.traceparent = traceparent.c_str();
+  context.add_to(base);
   auto reply = job_client::perform(agent_.get(), request, base);
+  if (!context.empty()) warn_of_dropped_context(c_, agent_.get());
   if (reply) return std::move(*reply);
   const auto& failure = reply.error();
   if (failure.reason == SLUICE_INVALID) return wrong_usage(printable(failure.text));
@@ -90,11 +92,12 @@ Result<Reply> Session::call(const job_client::Request& request) {
   return fail(code, printable(failure.text), ErrorSource::kRemote, is_outage);
 }
 
-Result<Reply> Session::perform(std::string_view op, jobs::Fields fields, std::string_view bytes) {
+Result<Reply> Session::perform(std::string_view op, jobs::Fields fields, std::string_view bytes,
+                               const GivenContext& context) {
   if (auto ok = connect(); !ok) return std::unexpected(ok.error());
   job_client::Request request = request_for(op, std::move(fields));
   request.bytes = bytes;
-  return call(request);
+  return call(request, context);
 }
 
 Result<Reply> Session::await_result(const std::string& id) {

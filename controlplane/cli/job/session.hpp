@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "controlplane/cli/traffic/context_options.hpp"
 #include "controlplane/cli/traffic/requests.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 #include "sdk/core/jobs/client.hpp"
@@ -34,7 +35,8 @@ class Session {
  public:
   explicit Session(const Context& c) : c_(c) {}
 
-  Result<Reply> perform(std::string_view op, jobs::Fields fields, std::string_view bytes = {});
+  Result<Reply> perform(std::string_view op, jobs::Fields fields, std::string_view bytes = {},
+                        const GivenContext& context = {});
   // Returns the status of the open job if --timeout passes first.
   Result<Reply> await_result(const std::string& id);
 
@@ -51,7 +53,7 @@ class Session {
   Status connect();
   Result<OpenAgent> open_as_operator() const;
   // Any thread may call this, except with --read-only.
-  Result<Reply> call(const job_client::Request& request);
+  Result<Reply> call(const job_client::Request& request, const GivenContext& context = {});
   // Asks through the control plane, for --read-only. The reply is valid until the next one.
   Result<Reply> view(const job_client::Request& request);
   Result<Page> read_page(jobs::Fields query, bool checks_passes);

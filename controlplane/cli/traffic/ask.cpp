@@ -4,6 +4,7 @@
 
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/values.hpp"
+#include "controlplane/cli/traffic/context_options.hpp"
 #include "controlplane/cli/traffic/requests.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
 #include "sluice/agent.h"
@@ -17,7 +18,8 @@ struct FreeMessage {
 };
 
 Result<std::unique_ptr<sluice_message, FreeMessage>> request(const Context& c, sluice_agent* agent,
-                                                             std::string_view data) {
+                                                             std::string_view data,
+                                                             const GivenContext& context) {
   const std::string to = c.args.text("DESTINATION");
   if (to.starts_with('*')) {
     return wrong_usage(
@@ -37,6 +39,7 @@ Result<std::unique_ptr<sluice_message, FreeMessage>> request(const Context& c, s
   call.traceparent = traceparent.c_str();
   call.flags |= SLUICE_TRACEPARENT;
   if (c.args.has("trace")) call.flags |= SLUICE_TRACE;
+  context.add_to(call);
   sluice_event event{};
   const std::uint64_t id = sluice_submit(agent, &call, &event.error);
   if (id == 0) return call_error(event.error);
@@ -64,6 +67,8 @@ void write_caller(JsonWriter& json, const sluice_caller* caller) {
 
 Outcome ask(Context& c) {
   if (auto ok = check_agent_is_given(c); !ok) return std::unexpected(ok.error());
+  const auto context = GivenContext::of(c.args);
+  if (!context) return std::unexpected(context.error());
   const auto data = request_data(c);
   if (!data) return std::unexpected(data.error());
   const std::string path = c.args.text("file");
@@ -73,7 +78,8 @@ Outcome ask(Context& c) {
   if (!agent) return std::unexpected(agent.error());
 
   const std::uint64_t start_ns = monotonic_ns();
-  const auto reply = request(c, agent->get(), *data);
+  const auto reply = request(c, agent->get(), *data, *context);
+  warn_of_dropped_context(c, agent->get());
   if (!reply) return std::unexpected(reply.error());
   const sluice_message* got = reply->get();
   const std::string_view text(static_cast<const char*>(got->data), got->size);

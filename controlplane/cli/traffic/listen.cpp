@@ -8,6 +8,7 @@
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/traffic/participant.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
+#include "sdk/core/engine/common/call_context.hpp"
 #include "sluice/loadtest/sequence.hpp"
 
 namespace sluice::cli {
@@ -115,9 +116,8 @@ class Listener {
       }
       Sender& sender = senders_[m.envelope.source];
       ++sender.confirmed;
-      const sluice_caller* caller = whole.caller.get();
-      if (caller != nullptr) sender.caller = caller->name;
-      count(m, now, wall, caller);
+      if (whole.caller) sender.caller = whole.caller->name;
+      count(m, now, wall, &whole);
     }
   }
 
@@ -136,7 +136,7 @@ class Listener {
   }
 
   void count(const Participant::Message& m, std::uint64_t now, std::uint64_t wall,
-             const sluice_caller* caller = nullptr) {
+             const agentlib::Message* whole = nullptr) {
     if (received_++ == 0) first_ns_ = now;
     last_ns_ = now;
     bytes_ += m.payload.size();
@@ -146,16 +146,25 @@ class Listener {
     } else {
       ++from_the_future_;
     }
-    if (c_.args.has("show") && !c_.json) print(m, caller);
+    if (c_.args.has("show") && !c_.json) print(m, whole);
   }
 
-  void print(const Participant::Message& m, const sluice_caller* caller) const {
+  // `whole` is null for a raw datagram.
+  void print(const Participant::Message& m, const agentlib::Message* whole) const {
+    const sluice_caller* caller = whole != nullptr ? whole->caller.get() : nullptr;
     const std::string_view text(reinterpret_cast<const char*>(m.payload.data()), m.payload.size());
     c_.print(fmt::format("{} #{} class {} tag {}, {}: {}\n",
                          caller != nullptr ? printable(caller->name) : to_string(m.envelope.source),
                          m.envelope.sequence.get(), m.envelope.traffic_class(),
                          m.envelope.message_type.get(), counted(m.payload.size(), "byte"),
                          printable(text.substr(0, 80))));
+    if (whole == nullptr) return;
+    if (const agentlib::User* user = agentlib::user_of(*whole)) {
+      c_.print(fmt::format("  user ({}): {}\n", user->delegated != 0 ? "delegated" : "signed in",
+                           printable(user->text())));
+    }
+    if (const Baggage& metadata = agentlib::metadata_of(*whole); !metadata.empty())
+      c_.print(fmt::format("  metadata: {}\n", metadata.text()));
   }
 
   std::uint64_t total(std::uint64_t (loadtest::SequenceTracker::*what)() const noexcept) const {

@@ -6,6 +6,7 @@
 #include <tuple>
 #include <utility>
 
+#include "controlplane/cli/traffic/context_options.hpp"
 #include "controlplane/cli/traffic/router_links.hpp"
 #include "sluice/agent/agent.pb.h"
 #include "sluice/base/random.hpp"
@@ -254,7 +255,7 @@ Result<std::size_t> Participant::send(std::span<agent::Outgoing> messages) {
     }
     message.envelope.payload_length.set(static_cast<std::uint16_t>(message.payload.size()));
   }
-  if (role_ == Role::kSends && must_seal()) return send_sealed(messages);
+  if (role_ == Role::kSends && seals_data()) return send_sealed(messages);
   auto sent = links_.try_send(session_.router(), messages);
   driver_.sent_raw(monotonic_ns());
   if (!sent && sent.error().retryable()) driver_.handle_error(session_.router(), monotonic_ns());
@@ -309,6 +310,10 @@ std::size_t Participant::send_sealed(std::span<const agent::Outgoing> messages) 
         .conversation = to_capability ? e.routing_key.get() : 0,
         .priority = e.traffic_class(),
         .capability = capability_};
+    if (context_) {
+      call.context = context_;
+      call.flags |= SLUICE_METADATA | SLUICE_FOR_USER;
+    }
     if (call.to.all) {
       driver_.engine().submit_post(std::move(call), now_ns);
       sealed_.until_ns = now_ns + kAllMembersNs;
@@ -417,6 +422,9 @@ void Participant::keep_up(std::uint64_t now_ns) {
 }
 
 void Participant::follow_sealed() {
+  if (driver_.engine().tally()[agentlib::Counter::kDroppedMetadata] != 0 &&
+      !std::exchange(has_dropped_context_, true))
+    c_.environment.err(kDroppedContextWarning);
   const std::uint64_t dropped = driver_.engine().tally()[agentlib::Counter::kDroppedPost];
   if (dropped != dropped_posts_) sealed_.last_error = "a subscriber did not accept the message";
   sealed_.failed += dropped - std::exchange(dropped_posts_, dropped);

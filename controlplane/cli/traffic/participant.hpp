@@ -12,6 +12,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "controlplane/cli/traffic/traffic.hpp"
@@ -52,6 +53,10 @@ class Participant {
   std::optional<Error> lease_error() const;
   // Whether its tenant or pass allows no data in clear.
   bool must_seal() noexcept { return driver_.engine().sealing().mode == Seal::kRequired; }
+  // Makes send() encrypt its data where it can, and add this metadata and user, unless it is null.
+  void set_context(agentlib::ContextPtr context) noexcept { context_ = std::move(context); }
+  // Returns whether send() passes data to the engine instead of sending raw datagrams.
+  bool seals_data() noexcept { return must_seal() || context_ != nullptr; }
   // What has become of the data that send() had to seal.
   struct Sealed {
     std::uint64_t open = 0;
@@ -135,6 +140,8 @@ class Participant {
   bool has_more_ = false;
   std::uint64_t looked_ns_ = 0;
   std::uint64_t malformed_ = 0;
+  agentlib::ContextPtr context_;
+  bool has_dropped_context_ = false;
   Sealed sealed_;
   bool has_sealed_ = false;
   std::uint64_t dropped_posts_ = 0;  // that sealed_ has counted

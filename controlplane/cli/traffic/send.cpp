@@ -4,6 +4,7 @@
 
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/values.hpp"
+#include "controlplane/cli/traffic/context_options.hpp"
 #include "controlplane/cli/traffic/participant.hpp"
 #include "controlplane/cli/traffic/requests.hpp"
 #include "controlplane/cli/traffic/traffic.hpp"
@@ -88,7 +89,7 @@ class Sender {
       json.member("sent", sent_).member("payload_bytes", std::uint64_t{payload_.size()});
       json.member("duration_ns", ns).member("rate_per_second", rate_of(sent_, ns));
       json.member("queue_full", queue_full_).member("errors", errors_);
-      json.member("sealed", agent_.must_seal()).member("undelivered", undelivered);
+      json.member("sealed", agent_.seals_data()).member("undelivered", undelivered);
       write_notices(json, notices_);
       json.member("echoes_or_data_received", received_);
       if (c_.args.has("trace")) json.member("traced_sequence", model_.sequence.get());
@@ -146,7 +147,7 @@ class Sender {
     if (*taken == 0) {
       ++queue_full_;
       c_.environment.sleep(50us);
-      if (auto ok = agent_.must_seal() ? serve(0ns) : Status(); !ok)
+      if (auto ok = agent_.seals_data() ? serve(0ns) : Status(); !ok)
         return std::unexpected(ok.error());
     }
     sent_ += *taken;
@@ -186,7 +187,7 @@ class Sender {
 
   Status wait_for_notices(StopSignal& stop) {
     const bool given = c_.args.has("wait-notices");
-    if (agent_.must_seal() || (!given && !c_.args.has("notify"))) return serve(0ns);
+    if (agent_.seals_data() || (!given && !c_.args.has("notify"))) return serve(0ns);
     const auto wait = static_cast<std::uint64_t>(
         (given ? c_.args.duration("wait-notices") : kNoticeWait).count());
     while (!stop.requested() && monotonic_ns() < end_ns_ + wait && !all_refused()) {
@@ -232,6 +233,15 @@ class Sender {
   Notices notices_;
 };
 
+Result<agentlib::ContextPtr> context_to_send(const Context& c) {
+  const auto given = GivenContext::of(c.args);
+  if (!given) return std::unexpected(given.error());
+  if (!given->empty() && (c.args.has("all-members") || c.args.has("trace")))
+    return wrong_usage(
+        "--metadata and --for-user cannot be combined with --all-members or --trace");
+  return agentlib::parse_context(given->metadata, given->for_user);
+}
+
 }  // namespace
 
 Outcome send(Context& c) {
@@ -242,8 +252,11 @@ Outcome send(Context& c) {
   if (c.args.number("tag") > 65535) return wrong_usage("--tag must not exceed 65535");
   const auto data = message_data(c);
   if (!data) return std::unexpected(data.error());
+  const auto context = context_to_send(c);
+  if (!context) return std::unexpected(context.error());
   auto me = Participant::create(c, Participant::Role::kSends);
   if (!me) return std::unexpected(me.error());
+  (*me)->set_context(*context);
   if (c.args.has("trace") && (*me)->must_seal()) {
     return fail(ErrorCode::kUnsupported,
                 "--trace works only for unencrypted datagrams, but this agent must encrypt its "

@@ -26,7 +26,8 @@ constexpr Term kPassTerms[] = {
     {"may subscribe", "selectors to which it may subscribe"},
     {"highest weight", "the largest load-balancing weight that a replica may claim"},
     {"instances", "how many agents may use the pass at the same time"},
-    {"key", "id of the tenant key that signed the pass"}};
+    {"key", "id of the tenant key that signed the pass"},
+    {"may act for", "services whose users it may name in calls, without proof that they asked"}};
 constexpr Term kPassListTerms[] = {
     {"ID", "identifies the pass in logs and in 'sluice revoke'"},
     {"TENANT, SERVICE", "to whom the pass was issued"},
@@ -153,6 +154,7 @@ constexpr Term kJobTerms[] = {
     {"ID", "identifies the job in the other job commands"},
     {"STATE", "waiting, running, done, failed or cancelled"},
     {"TO, SUBMITTER", "its destination, and the service that submitted it"},
+    {"USER", "the user for whom it was submitted"},
     {"ATTEMPTS", "how often it has been tried"},
     {"DUE", "the earliest time of its next attempt"},
     {"LAST ERROR", "why its latest attempt failed"},

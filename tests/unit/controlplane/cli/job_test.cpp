@@ -76,6 +76,44 @@ TEST(JobCommand, RejectsWrongUsageBeforeItConnects) {
   }
 }
 
+TEST(JobCommand, ShowsTheUserAndTheMetadataAsText) {
+  const job_client::JobStatus status{.user = "a/b/c/ann\x1b[2J",
+                                     .metadata = "city=K%C3%B6ln,n=%1B"};
+  const std::string text =
+      job::status_text(status, Paint()) + job::table_text({&status, 1}, Paint());
+  for (const char* part : {"a/b/c/ann?[2J", "city=K%C3%B6ln,n=%1B", "USER"})
+    EXPECT_TRUE(text.contains(part)) << text;
+  EXPECT_FALSE(text.contains('\x1b'));
+  const std::string json =
+      job::write_status(JsonWriter(false).begin_object(), status).end_object().take();
+  for (const char* part : {R"("a/b/c/ann\u001b[2J")", R"("Köln")", R"("\u001b")"})
+    EXPECT_TRUE(json.contains(part)) << json;
+}
+
+TEST(CallCommands, RejectInvalidMetadataAndUsersBeforeTheyConnect) {
+  using Words = std::vector<std::string>;
+  const std::vector<std::pair<Words, std::string>> rows = {
+      {{"--metadata", "request"}, "expected KEY=VALUE"},
+      {{"--metadata", "=7"}, "a metadata key"},
+      {{"--metadata", "a b=7"}, "a metadata key"},
+      {{"--metadata", "a=\xff"}, "UTF-8"},
+      {{"--metadata", "a=1", "--metadata", "a=2"}, "'a' is given twice"},
+      {{"--metadata", "a=" + std::string(8191, 'x')}, "8192 bytes"},
+      {{"--for-user", "ann"}, "organisation/namespace/service/NAME"}};
+  for (const Words& command : {Words{"ask"}, Words{"send"}, Words{"job", "submit"}}) {
+    for (const auto& [options, message] : rows) {
+      Words line = command;
+      line.insert(line.end(), {"@a", "--file", "missing.agent"});
+      line.insert(line.end(), options.begin(), options.end());
+      const Ran ran = run_words(line);
+      EXPECT_EQ(ran.status, kWrongUsage) << command[0] << ' ' << message;
+      EXPECT_TRUE(ran.err.contains(message)) << ran.err;
+    }
+  }
+  EXPECT_TRUE(run_words({"send", "a", "--all-members", "--metadata", "a=1"})
+                  .err.contains("cannot be combined"));
+}
+
 TEST(JobCommand, CompletesStates) {
   EXPECT_EQ(run_words({"complete", "--", "sluice job retry --state f"}).out, "failed\n");
 }
