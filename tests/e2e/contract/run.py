@@ -15,6 +15,7 @@ import rows_bridges  # noqa: F401
 import rows_callers  # noqa: F401
 import rows_declarations  # noqa: F401
 import rows_jobs  # noqa: F401
+import rows_metadata  # noqa: F401
 import rows_records  # noqa: F401
 import rows_service  # noqa: F401
 import rows_traces  # noqa: F401

@@ -2,11 +2,13 @@
 next gateway if one does not listen, or says that it is stopping."""
 
 import asyncio
+import base64
 import json
 import pathlib
+import urllib.parse
 
 import aiohttp
-from lines import TIMES, orders, say
+from lines import TIMES, entries_in, orders, say
 
 
 def say_problem(order, problem, status=None):
@@ -39,6 +41,8 @@ async def say_job(order, response):
     if order["op"] == "result" and response.status == 200:
         return say("done", id=order["id"], text=await response.text("utf-8"), sender=response.headers["Sluice-From"])
     status = await response.json()
+    if order["op"] == "user":
+        return say("done", id=order["id"], user=status.get("user"))
     if "warning" in status:
         say("warning", text=status["warning"])
     if order["op"] == "result":
@@ -54,12 +58,23 @@ def route_of(order):
     if "record" in order:
         return "POST", "/publish"
     if "of" in order:
-        op = order["op"]
+        op = "status" if order["op"] == "user" else order["op"]
         return "POST" if op in ("cancel", "retry") else "GET", f"/jobs/{order['of']}/{op}".removesuffix("/status")
     to = order["to"]
     if order.get("op") == "list":
         return "GET", f"/jobs?state=waiting&to={to}"
     return "POST", {"@": "/any/" + to[1:], "*": "/all/" + to[1:]}.get(to[0], "/agent/" + to)
+
+
+def attached_headers(order):
+    headers = entries_in(order.get("headers"))
+    if "metadata" in order:
+        headers["Sluice-Metadata"] = ",".join(f"{key}={urllib.parse.quote(value)}"
+                                              for key, value in entries_in(order["metadata"]).items())
+    if user := order.get("for_user"):
+        encoded = f"=?base64?{base64.b64encode(user.encode()).decode()}?="
+        headers["Sluice-For-User"] = user if user.isascii() else encoded
+    return headers
 
 
 async def call_at(session, url, pass_, order, is_last):
@@ -71,6 +86,7 @@ async def call_at(session, url, pass_, order, is_last):
              "mode": "request" if kind == "stream" else kind}
     headers = {"Authorization": "Bearer " + pass_, "Accept": "text/event-stream" if kind == "stream" else "*/*"}
     headers.update({key: order[key] for key in ("traceparent", "tracestate") if key in order})
+    headers.update(attached_headers(order))
     if "key" in order:
         headers["Idempotency-Key"] = order["key"]
     async with session.request(method, url + path, params=query, headers=headers, data=order.get("data", "").encode(),
@@ -109,7 +125,8 @@ async def call(session, given, order):
 async def main():
     given = orders()
     first, tasks = await given.__anext__(), {}
-    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout()) as session:
+    unlimited = aiohttp.TCPConnector(limit=0)
+    async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(), connector=unlimited) as session:
         say("opened")
         async for order in given:
             if order["what"] == "cancel":

@@ -2,6 +2,7 @@
 #define _GNU_SOURCE
 #include <pthread.h>
 #include <sluice/agent.h>
+#include <sluice/agent_metadata.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,6 +13,7 @@
 typedef struct Order {
   char* words[24];  // the first word, then "key=value"
   uint64_t call;
+  char* metadata;  // encoded
   int is_taken;  // by the handler of its job
   struct Order* next;
 } Order;
@@ -65,6 +67,15 @@ static void put_traceparent(const sluice_message* message) {
   char text[SLUICE_TRACEPARENT_BYTES];
   if (sluice_traceparent(message, text)) put("traceparent", text);
   if (*sluice_tracestate(message)) put("tracestate", sluice_tracestate(message));
+}
+static void put_attached(const sluice_message* message) {
+  const char *key, *encoded = sluice_metadata(message);
+  for (size_t i = 0; (key = sluice_metadata_key(message, i)) != NULL; ++i)
+    printf("%s%s=%s", i ? "\v" : "\tmetadata=", key, sluice_metadata_value(message, key));
+  const sluice_user* user = sluice_user_of(message);
+  if (user) printf("\tuser=%s/%s", user->service, user->name), put("delegated", user->delegated ? "1" : NULL);
+  if (*encoded) printf("\theaders=Sluice-Metadata=%s", encoded);
+  if (user) printf("%sSluice-For-User=%s", *encoded ? "\v" : "\theaders=", user->header);
 }
 static void begin(const char* what, const char* key, const char* value) {
   flockfile(stdout);
@@ -120,6 +131,20 @@ static void* await_call(void* given) {
 
 static size_t piece_of(const char* data) { return strcspn(data, " ") + (strchr(data, ' ') != NULL); }
 
+// Returns 0 after it has reported that the order's metadata is invalid.
+static int encode_metadata(Order* order) {
+  if (!field(order, "metadata")) return 1;
+  order->metadata = calloc(1, SLUICE_METADATA_BYTES);
+  sluice_error error;
+  for (char* rest = strdup(field(order, "metadata")); rest && *rest;) {
+    char* value = strsep(&rest, "\n");
+    const char* key = strsep(&value, "=");
+    if (sluice_metadata_set(order->metadata, key, value, &error))
+      return say_error("failed", field(order, "id"), &error), 0;
+  }
+  return 1;
+}
+
 static sluice_call call_of(const Order* order, const sluice_message* parent) {
   const char* data = field(order, "data");
   const int is_post = has(order, "kind", "post"), in_pieces = number(order, "pieces");
@@ -127,7 +152,10 @@ static sluice_call call_of(const Order* order, const sluice_message* parent) {
       .data_size = in_pieces ? piece_of(data) : strlen(data), .type = number(order, "type"), .parent = parent,
       .timeout_ms = number(order, is_post ? "lifetime" : "timeout"), .priority = number(order, "priority"),
       .wait_ms = number(order, "wait"), .silence_ms = number(order, "silence"),
-      .traceparent = field(order, "traceparent"), .tracestate = field(order, "tracestate")};
+      .traceparent = field(order, "traceparent"), .tracestate = field(order, "tracestate"),
+      .metadata = order->metadata, .for_user = field(order, "for_user")};
+  if (call.metadata) call.flags |= SLUICE_METADATA;
+  if (call.for_user) call.flags |= SLUICE_FOR_USER;
   if (call.tracestate) call.flags |= SLUICE_TRACESTATE;
   if (call.traceparent) call.flags |= SLUICE_TRACEPARENT;
   if (field(order, "trace")) call.flags |= SLUICE_TRACE;
@@ -164,14 +192,15 @@ static int begin_call(Order* order, const sluice_message* parent) {
 
 // ---- Durable jobs.
 
-static int job_operation(const Order* order, sluice_job_info* info, sluice_message** result, sluice_error* error) {
+static int job_operation(const Order* order, const sluice_message* parent, sluice_job_info* info,
+                         sluice_message** result, sluice_error* error) {
   const char* id = field(order, "of");
   if (has(order, "op", "result")) return sluice_job_result(agent, id, number(order, "timeout"), result, error);
   if (has(order, "op", "payload")) return sluice_job_payload(agent, id, result, error);
   if (has(order, "op", "status")) return sluice_job_status(agent, id, info, error);
   if (has(order, "op", "cancel")) return sluice_job_cancel(agent, id, info, error);
   if (has(order, "op", "retry")) return sluice_job_retry(agent, id, info, error);
-  const sluice_call call = call_of(order, NULL);
+  const sluice_call call = call_of(order, parent);
   const sluice_job_options options = {.size = sizeof options, .key = field(order, "key"),
       .delay_ms = number(order, "delay"), .attempts = number(order, "attempts"),
       .attempt_timeout_ms = number(order, "attempt_timeout"), .lifetime_ms = number(order, "lifetime")};
@@ -192,20 +221,30 @@ static void list_jobs(const Order* order) {
   else begin("done", "id", field(order, "id")), put("text", text), end();
 }
 
-static void* durable(void* order) {
+static void say_job_user(const Order* order) {
+  char user[256];
+  sluice_error error;
+  if (sluice_job_user(agent, field(order, "of"), user, &error)) say_error("failed", field(order, "id"), &error);
+  else begin("done", "id", field(order, "id")), put("user", *user ? user : NULL), end();
+}
+
+static void durable(const Order* order, const sluice_message* parent) {
   static const char* const states[] = {"", "waiting", "running", "done", "failed", "cancelled"};
   sluice_job_info info;
   sluice_message* result = NULL;
   sluice_error error;
-  if (has(order, "op", "list")) return list_jobs(order), NULL;
-  if (job_operation(order, &info, &result, &error)) return say_error("failed", field(order, "id"), &error), NULL;
-  if (result) return say_message("done", order, result), sluice_free(result), NULL;
+  if (has(order, "op", "list")) return list_jobs(order);
+  if (has(order, "op", "user")) return say_job_user(order);
+  if (job_operation(order, parent, &info, &result, &error)) return say_error("failed", field(order, "id"), &error);
+  if (result) return say_message("done", order, result), sluice_free(result);
   begin("done", "id", field(order, "id"));
   printf("\ttext=%s\tstate=%s\tattempt=%u\tto=%s\tdue=%llu\tends=%llu", info.id, states[info.state], info.attempt,
       info.to, (unsigned long long)info.due_ms, (unsigned long long)info.ends_ms);
   put("error", info.error.reason ? info.error.text : NULL);
-  return end(), NULL;
+  end();
 }
+
+static void* durable_alone(void* order) { return durable(order, NULL), NULL; }
 
 static void checkpoint(const Order* order, const sluice_message* message) {
   const char* text = field(order, "text");
@@ -246,6 +285,7 @@ static void say_begun(const char* job, const sluice_message* message) {
   put_id("sender", message->from);
   put_caller(message);
   put_traceparent(message);
+  put_attached(message);
   put("capability", message->capability);
   put("wants_reply", message->flags & SLUICE_ANSWER_WANTED ? "1" : NULL);
   printf("\ttype=%u\tpriority=%u", message->type, message->priority);
@@ -260,10 +300,19 @@ static void handle(const char* job, const sluice_message* message) {
   say_begun(job, message);
   if (strncmp(job, "echo", 4) == 0) return (void)sluice_reply(agent, message, job, strlen(job), 0, NULL);
   uint32_t last = 0;
+  const char* task = NULL;
   for (Order* order; (order = next_order(job, message)) != NULL;) {
     const char* text = field(order, "text");
-    if (is(order, "reply")) return (void)sluice_reply(agent, message, text, strlen(text), last, NULL);
-    if (is(order, "part")) {
+    if (is(order, "reply")) {
+      sluice_reply(agent, message, text, strlen(text), last, NULL);
+      if (task && begin_call(order = next_order(task, NULL), message)) await_call(order);
+      return;
+    }
+    if (is(order, "spawn")) {
+      task = field(order, "task");
+    } else if (is(order, "durable")) {
+      durable(order, message);
+    } else if (is(order, "part")) {
       sluice_reply(agent, message, text, strlen(text), SLUICE_PART, NULL);
       last = SLUICE_PART | SLUICE_LAST;
     } else if (is(order, "fail")) {
@@ -362,7 +411,7 @@ static void* want_or_publish(void* given) {
 
 static void take(Order* order) {
   if (is(order, "want") || is(order, "publish") || is(order, "enqueue")) in_thread(want_or_publish, order);
-  if (is(order, "durable")) in_thread(durable, order);
+  if (is(order, "durable")) in_thread(durable_alone, order);
   if (is(order, "serve")) in_thread(serve, order);
   if (is(order, "call") && begin_call(order, NULL)) in_thread(await_call, order);
   if (is(order, "drain")) sluice_drain(agent);
@@ -390,6 +439,7 @@ int main(void) {
   begin("opened", "", NULL), end();
   for (Order** last = &orders;; last = &(*last)->next) {
     Order* order = read_order();
+    while (!encode_metadata(order)) order = read_order();
     if (!field(order, "job")) take(order);
     pthread_mutex_lock(&mutex);
     *last = order;

@@ -73,6 +73,21 @@ std::string caller_of(const sluice::Message& message) {
          (who->user.empty() ? "" : ' ' + who->user);
 }
 
+std::string lines_of(const Fields& entries) {
+  std::string lines;
+  for (const auto& [key, value] : entries)
+    lines.append(lines.empty() ? "" : "\n").append(key).append("=").append(value);
+  return lines;
+}
+
+Fields entries_in(const std::string& text) {
+  std::istringstream lines(text);
+  Fields entries;
+  for (std::string key; std::getline(lines, key, '=');)
+    std::getline(lines, entries[key]);
+  return entries;
+}
+
 void say_message(const char* what, const Order& order, const sluice::Message& message = {}) {
   say(what, {{"id", order.text("id")},
              {"text", std::string(message.text())},
@@ -109,6 +124,8 @@ sluice::CallOptions options_of(const Order& order) {
   options.traceparent = order.text("traceparent");
   options.tracestate = order.text("tracestate");
   options.trace = order.has("trace");
+  if (order.has("metadata")) options.metadata = entries_in(order.text("metadata"));
+  if (order.has("for_user")) options.for_user = order.text("for_user");
   return options;
 }
 
@@ -123,7 +140,9 @@ Fields durable(sluice::Agent& agent, const Order& order) {
                                .priority = call.priority,
                                .conversation = call.conversation,
                                .type = call.type,
-                               .traceparent = call.traceparent};
+                               .traceparent = call.traceparent,
+                               .metadata = call.metadata,
+                               .for_user = call.for_user};
     if (order.has("key")) options.key = order.text("key");
     return {{"text", agent.submit(order.text("to"), order.text("data"), options).id()}};
   }
@@ -134,6 +153,7 @@ Fields durable(sluice::Agent& agent, const Order& order) {
     return {{"text", text}};
   }
   const sluice::Job job = agent.job(order.text("of"));
+  if (op == "user") return {{"user", job.user().value_or("")}};
   if (op == "payload") return {{"text", std::string(job.payload().text())}};
   if (op == "result") {
     const sluice::Message result = job.result(call.timeout);
@@ -324,12 +344,17 @@ class Program {
     std::string job(message.text().substr(0, message.text().find(' ')));
     const auto left = message.time_left();
     const auto attempt = message.job();
+    const auto user = message.user();
     say("begun",
         {{"job", job},
          {"attempt", attempt ? attempt->id() + ' ' + std::to_string(attempt->attempt()) : ""},
          {"text", std::string(message.text())},
          {"sender", message.sender()},
          {"caller", caller_of(message)},
+         {"metadata", lines_of(message.metadata())},
+         {"user", user ? user->service + '/' + user->name : ""},
+         {"delegated", flag(user && user->delegated)},
+         {"headers", lines_of(message.headers())},
          {"traceparent", message.traceparent()},
          {"tracestate", message.tracestate()},
          {"capability", std::string(message.capability())},
@@ -362,6 +387,14 @@ class Program {
     return {};
   }
 
+  void call_later(const std::string& task) {
+    std::unique_lock lock(mutex_);
+    added_.wait(lock, [&] { return !jobs_[task].empty(); });
+    const Order order = jobs_[task].front();
+    lock.unlock();
+    report(order, [&] { return call(order); });
+  }
+
   void follow(const Order& order, const sluice::Message& message) {
     if (order.what == "fail") {
       if (!order.has("code")) throw std::runtime_error(order.text("text"));
@@ -372,6 +405,9 @@ class Program {
       for (;;)
         ::pause();
     }
+    if (order.what == "durable") return report_fields(durable, agent_, order);
+    if (order.what == "spawn")
+      return std::thread([this, task = order.text("task")] { call_later(task); }).detach();
     if (order.has("aside"))
       return aside(order, [pending = begin_request(order)] { return pending->get(); });
     const auto error = report(order, [&] { return call(order); });

@@ -29,6 +29,11 @@ const sayMessage = (what, {id}, message) =>
   say(what, {id, text: message?.text, sender: message?.sender, caller: callerOf(message),
     traceparent: message?.traceparent});
 const contextOf = ({traceparent, tracestate}) => ({traceparent, tracestate});
+const linesOf = (entries) => Object.entries(entries).map((entry) => entry.join('=')).join('\n') || undefined;
+const entriesIn = (lines) =>
+  Object.fromEntries(Array.from(lines.matchAll(/^(.*?)=(.*)$/gm), (found) => found.slice(1)));
+const attachedTo = ({metadata, for_user: forUser}) =>
+  ({metadata: metadata === undefined ? undefined : entriesIn(metadata), forUser});
 const sayError = (what, {id}, {reason, delivered, retryable, code, message}) =>
   say(what, {id, reason, delivered, retryable, code, text: message});
 const numbers = (order, names) =>
@@ -40,7 +45,7 @@ async function call(order) {
     priority: 'priority', type: 'type'});
   for (const flag of ['repeatable', 'eager', 'detached', 'trace']) if (order[flag]) options[flag] = true;
   options.conversation = order.conversation;
-  Object.assign(options, contextOf(order));
+  Object.assign(options, contextOf(order), attachedTo(order));
   cancellers.set(order.id, new AbortController());
   if (order.kind !== 'post') options.signal = cancellers.get(order.id).signal;
   try {
@@ -58,8 +63,10 @@ async function durable(order) {
   const options = numbers(order, {timeout: 'timeoutMs', delay: 'delayMs', lifetime: 'lifetimeMs', attempts: 'attempts',
     attempt_timeout: 'attemptTimeoutMs', priority: 'priority', type: 'type'});
   if (op === 'submit') {
-    return {text: (await agent.submit(order.to, order.data, {...options, ...contextOf(order), key, conversation})).id};
+    Object.assign(options, contextOf(order), attachedTo(order));
+    return {text: (await agent.submit(order.to, order.data, {...options, key, conversation})).id};
   }
+  if (op === 'user') return {user: (await agent.job(order.of).status()).user};
   if (op === 'list') {
     let listed = '';
     for await (const job of agent.jobs({state: 'waiting', to: order.to})) listed += `${job.key}:${job.size},`;
@@ -78,7 +85,14 @@ function ordersOf(job) {
   return jobs.get(job);
 }
 
+async function callLater(orders) {
+  if (orders.waiting.length === 0) await new Promise((resolve) => orders.wake = resolve);
+  await call(orders.waiting.shift());
+}
+
 async function follow(order) {
+  if (order.what === 'durable') return reportFields(order, durable(order));
+  if (order.what === 'spawn') return void callLater(ordersOf(order.task));
   if (order.what === 'fail') throw order.code ? new HandlerError(+order.code, order.text) : new Error(order.text);
   if (order.what === 'block') {
     writeSync(1, compose('blocked', {job: order.job}));
@@ -87,13 +101,15 @@ async function follow(order) {
   const called = call(order);
   const error = !order.aside && await called;
   if (error) throw error;
+  return undefined;
 }
 
 async function* inParts(message) {
-  const {text, sender, capability, type, priority, wantsReply, timeLeftMs, signal} = message;
+  const {text, sender, capability, type, priority, wantsReply, timeLeftMs, signal, user} = message;
   const [job] = /(?<=")[a-z]+-tool-\d+/.exec(text) ?? text.split(' ');
   say('begun', {job, text, sender, capability, type, priority, wants_reply: wantsReply, caller: callerOf(message),
-    attempt: message.job && `${message.job.id} ${message.job.attempt}`,
+    metadata: linesOf(message.metadata), user: user && `${user.service}/${user.name}`, delegated: user?.delegated,
+    headers: linesOf(message.headers()), attempt: message.job && `${message.job.id} ${message.job.attempt}`,
     time_left: timeLeftMs === undefined ? undefined : Math.floor(timeLeftMs), ...contextOf(message)});
   if (job.startsWith('echo')) return yield job;
   const orders = ordersOf(job);

@@ -5,7 +5,7 @@ import logging
 import re
 
 import sluice
-from lines import TIMES, say
+from lines import TIMES, entries_in, lines_of, say
 
 _decorators = []
 
@@ -25,7 +25,9 @@ def arguments_of_agent(order):
 def options_of_call(order):
     return {**{key: int(order[key]) / 1000 for key in TIMES if key in order},
             **{key: int(order[key]) for key in ("priority", "type", "attempts") if key in order},
-            **{key: order[key] for key in ("conversation", "traceparent", "tracestate", "key") if key in order},
+            **{key: order[key] for key in ("conversation", "traceparent", "tracestate", "key", "for_user")
+               if key in order},
+            **({"metadata": entries_in(order["metadata"])} if "metadata" in order else {}),
             **{key: True for key in ("repeatable", "eager", "detached", "trace") if key in order}}
 
 
@@ -60,7 +62,7 @@ def say_message(what, order, message):
 def job_operation(agent, order):
     if order["op"] == "submit":
         return agent.submit(order["to"], order["data"], **options_of_call(order))
-    return getattr(agent.job(order["of"]), order["op"])(**options_of_call(order))
+    return getattr(agent.job(order["of"]), "status" if order["op"] == "user" else order["op"])(**options_of_call(order))
 
 
 def checkpoint_operation(message, order):
@@ -73,7 +75,8 @@ def fields_of(outcome):
     """Describes what one of these two operations has returned."""
     if isinstance(outcome, sluice.JobStatus):
         return {"state": outcome.state, "attempt": outcome.attempt, "to": outcome.to, "error": outcome.error,
-                "due": int((outcome.due or 0) * 1000), "ends": int((outcome.ends or 0) * 1000)}
+                "due": int((outcome.due or 0) * 1000), "ends": int((outcome.ends or 0) * 1000),
+                "user": outcome.user}
     if isinstance(outcome, sluice.Message):
         return {"text": outcome.text, "sender": outcome.sender}
     return {"text": outcome.decode() if isinstance(outcome, bytes) else outcome and outcome.id}
@@ -106,8 +109,10 @@ def job_of(message):
 
 
 def say_begun(message):
-    left = message.time_left
+    left, user = message.time_left, message.user
     say("begun", job=job_of(message), text=message.text, sender=message.sender, capability=message.capability,
         type=message.type, priority=message.priority, wants_reply=message.wants_reply, caller=caller_of(message),
         time_left=None if left is None else int(left * 1000), traceparent=message.traceparent,
-        tracestate=message.tracestate, attempt=message.job and f"{message.job.id} {message.job.attempt}")
+        tracestate=message.tracestate, attempt=message.job and f"{message.job.id} {message.job.attempt}",
+        metadata=lines_of(message.metadata), user=user and f"{user.service}/{user.name}",
+        delegated=user and user.delegated, headers=lines_of(message.headers()))

@@ -20,6 +20,14 @@ def compose(what, **fields):
     return "\t".join([what, *words]) + "\n"
 
 
+def lines_of(entries):
+    return "\n".join(f"{key}={value}" for key, value in entries.items()) or None
+
+
+def entries_in(lines):
+    return dict(line.partition("=")[::2] for line in lines.split("\n")) if lines else {}
+
+
 def say(what, **fields):
     with _saying:
         sys.stdout.write(compose(what, **fields))

@@ -65,12 +65,19 @@ class Program:
     async def whole(self, message: sluice.Message):
         return "".join([part async for part in self.in_parts(message)])
 
+    async def call_later(self, task):
+        await self.call(await self.jobs[task].get())
+
     async def follow(self, order):
         if order["what"] == "fail":
             raise sluice.HandlerError(int(order["code"]), order["text"]) if "code" in order else OSError(order["text"])
         if order["what"] == "block":
             say("blocked", job=order["job"])
             threading.Event().wait()
+        elif order["what"] == "durable":
+            await self.durable(order)
+        elif order["what"] == "spawn":
+            self.tasks[order["task"]] = asyncio.create_task(self.call_later(order["task"]))
         elif "aside" in order:
             self.tasks[order["id"]] = asyncio.create_task(self.call(order))
         elif error := await self.call(order):

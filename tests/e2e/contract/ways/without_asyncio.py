@@ -82,6 +82,10 @@ class Program:
         if order["what"] == "block":
             say("blocked", job=order["job"])
             threading.Event().wait()
+        elif order["what"] == "durable":
+            self.durable(order)
+        elif order["what"] == "spawn":
+            in_thread(lambda: self.call(self.orders_of(order["task"]).get()))
         elif "aside" in order:
             in_thread(self.call, order)
         elif error := self.call(order):
