@@ -80,7 +80,6 @@ Result<Reply> Session::call(const job_client::Request& request, const GivenConte
   base.traceparent = traceparent.c_str();
   context.add_to(base);
   auto reply = job_client::perform(agent_.get(), request, base);
-  if (!context.empty()) warn_of_dropped_context(c_, agent_.get());
   if (reply) return std::move(*reply);
   const auto& failure = reply.error();
   if (failure.reason == SLUICE_INVALID) return wrong_usage(printable(failure.text));

@@ -79,7 +79,6 @@ Outcome ask(Context& c) {
 
   const std::uint64_t start_ns = monotonic_ns();
   const auto reply = request(c, agent->get(), *data, *context);
-  warn_of_dropped_context(c, agent->get());
   if (!reply) return std::unexpected(reply.error());
   const sluice_message* got = reply->get();
   const std::string_view text(static_cast<const char*>(got->data), got->size);

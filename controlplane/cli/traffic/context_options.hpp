@@ -9,10 +9,6 @@
 
 namespace sluice::cli {
 
-inline constexpr const char* kDroppedContextWarning =
-    "warning: a receiver did not get the metadata and the user, because it has an older release, "
-    "is in another tenant or does not encrypt\n";
-
 struct GivenContext {
   std::string metadata;  // It is encoded as W3C Baggage.
   std::string for_user;

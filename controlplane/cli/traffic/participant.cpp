@@ -6,7 +6,6 @@
 #include <tuple>
 #include <utility>
 
-#include "controlplane/cli/traffic/context_options.hpp"
 #include "controlplane/cli/traffic/router_links.hpp"
 #include "sluice/agent/agent.pb.h"
 #include "sluice/base/random.hpp"
@@ -16,6 +15,9 @@ namespace {
 
 constexpr std::uint64_t kAskAgainNs = 200 * kNsPerMs;
 constexpr std::uint64_t kLookAroundNs = 100 * kNsPerMs;
+constexpr const char* kDroppedContextWarning =
+    "warning: a receiver did not get the metadata and the user, because it has an older release, "
+    "is in another tenant or does not encrypt\n";
 
 std::uint64_t deadline_after(std::chrono::nanoseconds timeout) {
   return monotonic_ns() + static_cast<std::uint64_t>(std::max<std::int64_t>(timeout.count(), 0));

@@ -3,10 +3,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <vector>
 
 #include "controlplane/cli/shell/values.hpp"
-#include "controlplane/cli/traffic/context_options.hpp"
 #include "sluice/base/text_file.hpp"
 #include "sluice/base/utf8.hpp"
 
@@ -28,17 +26,6 @@ std::unexpected<Error> call_error(const sluice_error& error) {
   const auto delivered = kDelivered[static_cast<std::size_t>(error.delivered) % 3];
   if (!text.starts_with(delivered)) text += fmt::format(" ({})", delivered);
   return fail(ErrorCode::kUnavailable, std::move(text), ErrorSource::kRemote, error.retryable != 0);
-}
-
-void warn_of_dropped_context(const Context& c, sluice_agent* agent) {
-  sluice_counter unused{};
-  std::vector<sluice_counter> counters(sluice_counters(agent, &unused, 0));
-  sluice_counters(agent, counters.data(), counters.size());
-  if (std::ranges::any_of(counters, [](const sluice_counter& counter) {
-        return counter.value != 0 && std::string_view(counter.name) == "dropped_metadata";
-      })) {
-    c.environment.err(kDroppedContextWarning);
-  }
 }
 
 Result<std::string> request_data(const Context& c) {

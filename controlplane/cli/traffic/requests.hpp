@@ -19,8 +19,6 @@ using OpenAgent = std::unique_ptr<sluice_agent, CloseAgent>;
 
 Result<OpenAgent> open_agent(sluice_options options);
 std::unexpected<Error> call_error(const sluice_error& error);
-// Prints a warning if a receiver has got the agent's call without its metadata and user.
-void warn_of_dropped_context(const Context& c, sluice_agent* agent);
 
 // Returns the text of --data, the content of a file ("@FILE"), or standard input.
 Result<std::string> request_data(const Context& c);

@@ -60,7 +60,7 @@ check "and a user of another service" refused 'act-for' as desk ask @heard --dat
 tenant=2 issue foreign desk --act-for $people
 for command in ask send; do
   like "$command warns that neither reaches another tenant" \
-    "$(as foreign $command @heard --data x --for-user "$people/eve" --metadata n=eve 2>&1)" 'not get the metadata'
+    "$(as foreign $command @heard --data x --for-user "$people/eve" --metadata n=eve 2>&1)" 'metadata .* another tenant'
 done
 stop listener
 check "and the listener has seen neither" not grep -E '[/=]eve' "$work/listener.log"
