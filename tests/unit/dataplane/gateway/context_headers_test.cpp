@@ -5,7 +5,11 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <random>
+
 #include "config/gateway.hpp"
+
+extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);
 
 namespace sluice::gateway::context_headers_test {
 namespace {
@@ -63,6 +67,21 @@ TEST(ContextHeaders, InvalidAndExcessConvertedEntriesAreDropped) {
             numbered_entries(64));
   EXPECT_EQ(sent({}, {"baggage"}, "a=" + std::string(9000, 'x') + ",b=1"), "b=1");
   EXPECT_EQ(sent({}, {"baggage"}, "a=1,b=" + std::string(1 << 20, 'x')), "a=1");
+}
+
+// The fuzz target aborts if a user escapes the checks, or if an import changes explicit metadata.
+TEST(ContextHeaders, DamagedHeadersKeepThePropertiesOfTheFuzzTarget) {
+  constexpr std::string_view kCharacters = "ab1=,;%/? \n\xff";
+  std::mt19937 random(1);
+  for (int run = 0; run < 2000; ++run) {
+    std::string input = run % 2 == 0 ? "a=1, b=%C3%B6\na/b/people/ann\nb=2;p,c=3\n7\nd=4,x-id=5"
+                                     : "a=1\n=?base64?YS9iL3Blb3BsZS9qw7ZyZw==?=\na=2";
+    for (auto changes = random() % 4; changes != 0; --changes)
+      input[random() % input.size()] = kCharacters[random() % kCharacters.size()];
+    ASSERT_EQ(
+        LLVMFuzzerTestOneInput(reinterpret_cast<const std::uint8_t*>(input.data()), input.size()),
+        0);
+  }
 }
 
 TEST(ContextHeaders, TheSettingRejectsCredentialsAndReservedNames) {
