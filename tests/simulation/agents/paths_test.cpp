@@ -105,7 +105,12 @@ void expect_shared_well(const Crowding& plan) {
 
 TEST(SharedLinks, SendsToManyPeersShareTheUplink) {
   expect_shared_well({false, 150, 100'000, {20, 100, 10, 250, 60}});
-  expect_shared_well({false, 40, 100'000, {80, 20, 2, 250, 20}});
+}
+
+// The round trip decides whose first datagrams fit into the queue, so one value proves little.
+TEST(SharedLinks, AQueueThatDropsMostFirstDatagramsIsNoticed) {
+  for (int ms = 76; ms <= 87; ++ms)
+    expect_shared_well({false, 40, 100'000, {static_cast<double>(ms), 20, 2, 250, 20}});
 }
 
 TEST(SharedLinks, RepliesOfManyPeersShareTheDownlink) {

@@ -138,7 +138,13 @@ void SharedLink::end_round(std::uint64_t now_ns) noexcept {
 // is severe, so it needs a loss that shows that they do not.
 bool SharedLink::is_loss_shared() const noexcept {
   constexpr double kOnsetLoss = 0.1;
-  return round_.lossy_users >= kMinUsers / 2 && std::max(round_.users, users()) >= kMinUsers &&
+  if (std::max(round_.users, users()) < kMinUsers) return false;
+  // A short queue may drop all first datagrams of most users, who then report nothing for a while.
+  // The few that have got through are the only witnesses.
+  if (4 * round_.users < users() && round_.lossy_users >= 2 &&
+      2 * round_.lossy_users > round_.users)
+    return round_.loss() > 2 * tolerance_;
+  return round_.lossy_users >= kMinUsers / 2 &&
          round_.loss() > (is_congested_ ? tolerance_ : std::max(tolerance_, kOnsetLoss));
 }
 
@@ -190,7 +196,8 @@ void SharedLink::shrink(std::uint64_t now_ns) noexcept {
   }
   peak_window_bytes_ = std::max(peak_window_bytes_, window_bytes_);
   // An overloaded link keeps its throughput when the load falls. If not, its losses are random.
-  if (3 * window_bytes_ < peak_window_bytes_ && 2 * throughput_.latest < throughput_.peak &&
+  // The first reduction alone does not show that, because many users still await their timeouts.
+  if (5 * window_bytes_ < peak_window_bytes_ && 2 * throughput_.latest < throughput_.peak &&
       loss < kMaxRandomLoss) {
     tolerance_ = 1.5 * loss;
     history_ = {.start_ns = now_ns};
