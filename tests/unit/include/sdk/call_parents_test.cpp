@@ -83,6 +83,8 @@ class CallParents : public ::testing::Test, public Access::Registry {
       const auto rows = reader.read(report).value();
       for (const CallRow& row : rows) {
         calls_ += row.calls;
+        cancelled_ += row.failed_as(CallFailure::kCancelled);
+        timeouts_ += row.failed_as(CallFailure::kTimeout);
         for (const ParentCalls& one : row.parents) {
           sums[one.address == 0 ? "" : offered_.at(one.address)] = {
               one.calls, one.errors() + one.cancelled, one.overdue};
@@ -99,6 +101,8 @@ class CallParents : public ::testing::Test, public Access::Registry {
   std::map<std::uint64_t, std::string> offered_;
   std::uint64_t last_call_ = 0;
   std::uint64_t calls_ = 0;
+  std::uint64_t cancelled_ = 0;
+  std::uint64_t timeouts_ = 0;
 };
 
 TEST_F(CallParents, ACallCountsOnlyForTheHandlerThatWaits) {
@@ -143,6 +147,37 @@ TEST_F(CallParents, ACallCountsWhileItIsOverdueAndWhenTheUserGivesUp) {
   world_.flush(user_);
   pass(kNsPerSecond);
   EXPECT_EQ(reported(), (Reported{{"shop/buy", {1, 1, 0}}}));
+}
+
+TEST_F(CallParents, TheCallsOfACancelledRequestAreNoTimeouts) {
+  CallOptions outer = to("shop/buy");
+  outer.deadline_ns = world_.now_ns + (30 * kNsPerSecond);
+  const std::uint64_t parent = begin(std::move(outer));
+  const std::uint64_t outer_call = last_call_;
+  nest(parent);
+  world_[user_].cancel(outer_call, world_.now_ns);
+  world_.flush(user_);
+  pass(kNsPerSecond);
+  CallOptions late = to("stock");  // The handler has not noticed the cancellation.
+  late.parent = parent;
+  world_[shop_].submit(std::move(late), world_.now_ns);
+  EXPECT_EQ(reported(), (Reported{{"shop/buy", {1, 1, 0}}}));
+  EXPECT_EQ(cancelled_, 2U);
+  EXPECT_EQ(timeouts_, 0U);
+}
+
+TEST_F(CallParents, ACancellationJustBeforeTheDeadlineIsATimeout) {
+  CallOptions outer = to("shop/buy");
+  outer.deadline_ns = world_.now_ns + (40 * kNsPerMs);
+  const std::uint64_t parent = begin(std::move(outer));
+  const std::uint64_t outer_call = last_call_;
+  nest(parent);
+  world_[user_].cancel(outer_call, world_.now_ns);
+  world_.flush(user_);
+  pass(kNsPerSecond);
+  EXPECT_EQ(reported(), (Reported{{"shop/buy", {1, 1, 0}}}));
+  EXPECT_EQ(cancelled_, 0U);
+  EXPECT_EQ(timeouts_, 1U);
 }
 
 TEST_F(CallParents, ARoutedToolCallCountsForItsFunctionAndItsServer) {

@@ -106,8 +106,8 @@ struct Call final : MessageSource, Timed, InBlock {
   Run run;  // how many more requests may follow this one to its replica without an offer
   std::unique_ptr<Upload> upload;         // is null unless the request is a stream
   std::unique_ptr<ContextBlock> context;  // is null unless the call has metadata or a user to send
-  // The deadline before the parent's was applied. For a post to all replicas, it is the deadline of
-  // the child calls.
+  // The deadline before the parent's was applied, or before the call became an orphan. For a post
+  // to all replicas, it is the deadline of the child calls.
   std::uint64_t own_deadline_ns = kNever;
   // A handler waits for this request, or has waited until its own caller gave up.
   std::optional<ParentAddresses> awaited_by;

@@ -64,8 +64,9 @@ std::uint64_t microseconds_between(std::uint64_t begin_ns, std::uint64_t end_ns)
 
 // When an outer call times out, its cancellation races with the same deadline of a nested call.
 sluice_reason reason_of(const Call& call, const Failure& failure, std::uint64_t now_ns) noexcept {
-  const bool is_late =
-      call.options.parent != 0 && now_ns + (50 * kNsPerMs) >= call.options.deadline_ns;
+  const std::uint64_t deadline_ns =
+      call.is_orphan ? call.own_deadline_ns : call.options.deadline_ns;
+  const bool is_late = call.options.parent != 0 && now_ns + (50 * kNsPerMs) >= deadline_ns;
   return failure.reason == SLUICE_CANCELLED && is_late ? SLUICE_TIMEOUT : failure.reason;
 }
 

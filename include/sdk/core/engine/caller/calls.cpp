@@ -82,8 +82,12 @@ void Calls::release_child(std::uint64_t child, bool cancels) {
   Call* call = calls_.find(child);
   if (call == nullptr) return;
   call->is_orphan = cancels;
-  if (!cancels) call->awaited_by.reset();
-  call->options.deadline_ns = cancels ? inputs_.now_ns : call->own_deadline_ns;
+  if (cancels) {
+    call->own_deadline_ns = std::exchange(call->options.deadline_ns, inputs_.now_ns);
+  } else {
+    call->awaited_by.reset();
+    call->options.deadline_ns = call->own_deadline_ns;
+  }
   update(*call, inputs_.now_ns);
 }
 
