@@ -114,6 +114,8 @@ struct Ask {
   // A request or send carries this metadata and user, which ask() copies. The gateway's own queries
   // have none, because their results are cached for all users of an agent.
   const CheckedContext* call_context = nullptr;
+  // The route has tried this call at another destination, so the gateway's total already has it.
+  bool is_retry = false;
 };
 
 // Holds one part of a reply. The last part ends the call, and may be empty. In a call to all

@@ -326,7 +326,7 @@ std::expected<std::unique_ptr<CallHandle>, Failure> ClientAgent::ask(const Ask& 
   auto call = std::make_unique<OpenCall>(*this, std::move(on_reply));
   if (auto refusal = call->begin(ask, std::move(*options)))
     return std::unexpected(std::move(*refusal));
-  ++pool_.counters().calls;
+  if (!ask.is_retry) ++pool_.counters().calls;
   return call;
 }
 

@@ -2,6 +2,7 @@
 // the mark of a link, says to which.
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "dataplane/gateway/mcp/handler.hpp"
 #include "dataplane/gateway/mcp/links.hpp"
@@ -340,6 +341,7 @@ class CallHandler final : public RequestHandler {
   void call(Ask ask, std::function<void(const Part&)> take) {
     ask.context = exchange_.context();
     ask.call_context = exchange_.call_context();
+    ask.is_retry = std::exchange(has_called_, true);
     if (CallRecord* record = exchange_.record()) {
       record->to = for_record(ask.to);
       if (server_.empty()) record->read_payload(ask.payload);  // the text of the tool `ask`
@@ -465,6 +467,7 @@ class CallHandler final : public RequestHandler {
   std::unique_ptr<ToolRoutes> routes_;
   std::string first_list_;  // One replica of an App has sent this result of tools/list.
   bool is_patient_ = false;
+  bool has_called_ = false;
   bool marks_links_ = selection_.is_joined();
 };
 

@@ -115,6 +115,25 @@ TEST_F(GatewayCounting, AnAnswerBeforeTheEndOfItsReplyIsNoCancellation) {
   EXPECT_EQ(reported_soon(), "mcp/a ends calls=1; mcp/a stays calls=1");
 }
 
+TEST_F(GatewayCounting, ARedirectedToolCallCountsOnceInTheGatewaysTotals) {
+  const auto& counters = gateway_.world.pool.counters();
+  gateway_.answer(kFail, begin(tool_call("/mcp/a", "t")),
+                  R"({"code":421,"detail":"route this call to the tool's function"})");
+  // The gateway asks one replica for its tools, and then all replicas.
+  constexpr std::uint64_t kListQueries = 2;
+  for (std::uint64_t i = 0; i <= kListQueries; ++i) {
+    for (int turn = 0; turn < 100 && gateway_.agent->got.empty(); ++turn)
+      gateway_.pass(50, 10);
+    const Got asked = gateway_.agent->next();
+    ASSERT_THAT(asked.payload, HasSubstr(i < kListQueries ? "tools/list" : "tools/call"));
+    reply(asked.call, R"("result":{"tools":[]})");
+  }
+  EXPECT_THAT(story_of(gateway_.peers.back()), testing::StartsWith("200 "));
+  EXPECT_EQ(counters.calls, 1 + kListQueries);
+  EXPECT_EQ(counters.failed_calls, 0U);
+  EXPECT_EQ(reported_soon(), "mcp/a t calls=1");
+}
+
 TEST_F(GatewayCounting, AServerWithoutAMemberIsNamedOnceForEachCall) {
   const std::string gone = to_string(id_of_name("a/b/c/gone"));
   const std::string meta = R"("name":"t","_meta":{"io.modelcontextprotocol/protocolVersion":)"
