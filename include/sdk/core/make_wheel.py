@@ -1,4 +1,6 @@
-"""Packs the Python package and the library into a wheel: make_wheel.py PYPROJECT HEADER HEADER LIBRARY WHEEL.
+"""Packs the Python package and the library into a wheel.
+
+Usage: make_wheel.py PYPROJECT HEADER METADATA_HEADER LIBRARY WHEEL
 
 Needs only Python itself, so it works without a network. See PEP 427 for the format."""
 import base64

@@ -57,7 +57,7 @@ std::string VoucherKeeper::introduce(const HandshakeTerms& terms) const {
       .number(said::kFeatures, terms.features)
       .number(said::kChannel, terms.channel)
       .number(said::kReadable, is_readable_ ? 1 : 0)
-      // No feature bit is free for this, so it implies the latest one.
+      // No feature bit is free for context blocks, so they are announced together with kShared.
       .number(said::kContext, (terms.features & agent_feature::kShared) != 0 ? 1 : 0)
       .take();
 }

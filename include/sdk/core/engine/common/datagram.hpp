@@ -29,7 +29,7 @@ struct Datagram {
   std::size_t head_bytes = sizeof(Head);
   Bytes body;
   bool alone = false;               // the kernel must not join it with others: see path.hpp
-  std::uint16_t context_bytes = 0;  // So many bytes at the body's end belong to a context block.
+  std::uint16_t context_bytes = 0;  // The body ends with this many bytes of a context block.
 
   // Overwrites those bytes with zeros, for a datagram that does not travel in a channel within the
   // tenant. The message keeps its size, and its receiver discards the block.

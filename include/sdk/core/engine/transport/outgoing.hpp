@@ -28,8 +28,8 @@ class MessageSource {
   virtual void complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) = 0;
   // Writes the Outgoing::option_bytes of header options that precede the first fragment.
   virtual void write_options(std::span<std::byte> to) const = 0;
-  // Is called for a message with Outgoing::may_have_trailer before its first fragment goes to a
-  // process, and sets or removes the trailer. If it returns false, the message waits a moment.
+  // Sets or removes the trailer of a message with Outgoing::may_have_trailer, before its first
+  // fragment goes to a process. If it returns false, the Sender holds the message and asks again.
   virtual bool settle_trailer(Outgoing& /*message*/, std::uint64_t /*now_ns*/) { return true; }
   // Returns bytes that end with the trailer, which is a context block with an optional filler.
   virtual Bytes trailer() const noexcept { return {}; }
@@ -48,7 +48,7 @@ struct Outgoing : InBlock {
   bool is_recorded = false;       // that piece has the flag trace
   bool is_ordered = false;  // The receiver releases it after the earlier ones of its sequence().
   std::uint32_t part = 0;
-  // So many bytes of MessageSource::trailer() follow the payload as a part of the message.
+  // This many bytes of MessageSource::trailer() follow the payload as a part of the message.
   std::uint16_t trailer_bytes = 0;
   bool may_have_trailer = false;  // MessageSource::settle_trailer() decides about it.
   bool isolates_trailer = false;  // Routers can read the fragments, so the block starts a new one.

@@ -130,7 +130,7 @@ class Reassembler {
   // else kDamaged, kTooLarge, or kBusy if memory is short. After these, the message is unchanged.
   RefuseReason unpack(MessagePtr& message, const Received& in,
                       const std::optional<ContextOption>& context);
-  // Like unpack(), for a message that begins with so many compressed bytes.
+  // Like unpack(), for a message that begins with this many compressed bytes.
   RefuseReason decompress(MessagePtr& message, std::size_t compressed_bytes);
   std::uint64_t max_payload_bytes() const noexcept {
     return std::min<std::uint64_t>(SLUICE_MAX_MESSAGE_BYTES, memory_.limit());
