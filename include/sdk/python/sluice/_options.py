@@ -17,14 +17,16 @@ _MAX_USER_BYTES = 255
 
 class Handling:
     """A handler's work on one message. Tasks that the handler starts share it with their context. `message` is None
-    once their calls are independent; they stay in its trace."""
+    once their calls are independent; they stay in its trace. The calls inherit metadata and user from `source`, which
+    remains set during the clean-up of a cancelled handler."""
 
-    __slots__ = ("link", "message", "context", "has_started", "is_in_thread", "step")
+    __slots__ = ("link", "message", "source", "context", "has_started", "is_in_thread", "step")
     step: Any  # The handler's span is set only if the message is traced.
 
     def __init__(self, link: Any, message: Message) -> None:
         self.link = link
         self.message: Message | None = message
+        self.source: Message | None = message
         self.context: TraceContext | None = message._message.context
         self.has_started = False
         self.is_in_thread = False  # A task of the asyncio agent is waiting for the handler's thread.
@@ -100,7 +102,7 @@ def attached_to_call(metadata: Mapping[str, str] | None, for_user: User | str | 
 def attached_to_job(metadata: Mapping[str, str] | None, for_user: User | str | None) -> Attached | None:
     """A resent submission must name the same user, even if the handler has returned meanwhile."""
     work = handling.get()
-    return attached_to_call(metadata, for_user, None if work is None else work.message)
+    return attached_to_call(metadata, for_user, None if work is None else work.source)
 
 
 def options_of(link: Any, timeout: float | None, is_request: bool, priority: int | None, wait: float | None,
@@ -113,7 +115,7 @@ def options_of(link: Any, timeout: float | None, is_request: bool, priority: int
         return timeout, None
     if not ((wait or 0) >= 0 and (silence or 0) >= 0):
         raise Error("the options 'wait' and 'silence' must be numbers that are not negative")
-    source = parent = None if work is None else work.message
+    parent, source = (None, None) if work is None else (work.message, work.source)
     if attached is not None and attached.source is not None:
         source = attached.source
     if work is not None and parent is not None:

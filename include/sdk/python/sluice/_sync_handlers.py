@@ -59,7 +59,7 @@ def answer(link: Any, function: Any, message: Message, write: Callable[[Any, Any
                         _write_parts(link, message, result, write)
                         result, flags = b"", LAST
             finally:
-                work.message = None
+                work.message = work.source = None
             if message.wants_reply and not link.reply(message, encode(b"" if result is None else result), flags):
                 step.abandoned()
     except Exception as exception:

@@ -9,7 +9,7 @@ from python_peer import FROM, Case
 
 import sluice
 from sluice._baggage import decode_baggage, encode_baggage
-from sluice._frames import CALL, FAIL, PART, decode, encode
+from sluice._frames import CALL, CANCEL, FAIL, PART, decode, encode
 
 READY = {"revision": 2, "tenant": 1, "metadata": True}
 ANN = {"name": "ann", "service": "a/b/people", "delegated": True}
@@ -103,6 +103,27 @@ class MetadataTest(Case):
             returned.set()
             self.assertEqual(await complete(peer), {})
             await tasks[0]
+
+    async def test_the_clean_up_of_a_cancelled_handler_inherits(self):
+        async def handler(_):
+            try:
+                started.set()
+                await asyncio.Event().wait()
+            finally:
+                await agent.request("@a")
+                await agent.send("@a")
+                await agent.submit("@a")
+
+        started = asyncio.Event()
+        agent, peer = await self.handling(handler)
+        await started.wait()
+        await peer.send(CANCEL, 2)
+        self.assertEqual([await complete(peer), await complete(peer)], [INHERITED, INHERITED])
+        submission = await peer.expect(CALL)
+        self.assertEqual(context_in(submission), INHERITED)
+        peer.frames.put_nowait(submission)
+        await answer(peer, "state=waiting\n")
+        await peer.expect(FAIL)
 
     async def test_another_agent_inherits_only_within_the_tenant(self):
         for tenant, expected in (1, INHERITED), (2, {}):
