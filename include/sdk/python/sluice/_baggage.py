@@ -25,7 +25,8 @@ def encode_baggage(metadata: Mapping[str, str]) -> str:
             raise ValueError("a metadata key must consist of ASCII letters, digits and the characters !#$%&'*+-.^_`|~")
         if _NOT_TEXT.search(value, 0, MAX_BYTES):
             raise ValueError("a metadata value must be UTF-8 text without zero bytes")
-        entries.append(f"{key}={urllib.parse.quote(value[:MAX_BYTES], _UNESCAPED)}")  # A cut value is too long.
+        encoded = urllib.parse.quote(value[:MAX_BYTES], _UNESCAPED)  # A cut value is too long.
+        entries.append(key + "=" + encoded)  # An f-string would give the name of an Enum member, not its text.
     if len(text := ",".join(entries)) > MAX_BYTES:
         raise ValueError(f"metadata can be at most {MAX_BYTES} bytes long after percent-encoding")
     return text

@@ -1,6 +1,7 @@
 """Metadata and users in Python, with a gateway that the test plays: part of python_gateway_test.py."""
 
 import asyncio
+import enum
 import random
 
 from python_callers_test import caller
@@ -46,6 +47,13 @@ class MetadataTest(Case):
             metadata = {f"k{n}%": "".join(chance.choices(letters, k=chance.randrange(8))) for n in range(4)}
             self.assertRegex(text := encode_baggage(metadata), r"^[!#-:<-\[\]-~]+$")
             self.assertEqual(decode_baggage(text), metadata)
+
+    def test_members_of_a_string_enum_are_encoded_as_their_text(self):
+        class Word(str, enum.Enum):
+            PLAN = "plan"
+            FREE = "free"
+
+        self.assertEqual(encode_baggage({Word.PLAN: Word.FREE}), "plan=free")
 
     async def test_every_kind_of_call_sends_the_options(self):
         agent, peer = await self.open(**READY)
