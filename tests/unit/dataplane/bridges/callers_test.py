@@ -18,6 +18,7 @@ from aiohttp import web
 from sluice_a2a import framing, main as a2a_main
 from sluice_bridge import main
 from sluice_bridge.messages import PREFIX
+from sluice_bridge_common.metadata import exported
 
 ANN = sluice.Caller("a/b/c/7", "a/b/c", 2, "0123456789abcdef", "ann\r\nSluice-Caller: ü")
 HEADERS = {"Sluice-Caller": ["a/b/c/7"], "Sluice-Tenant": ["2"],
@@ -214,6 +215,11 @@ class OptionTest(unittest.TestCase):
                 with self.assertRaises(SystemExit), contextlib.redirect_stderr(io.StringIO()) as said:
                     parse(["f", *words, "--callers", wrong])
                 self.assertIn("--callers: ", said.getvalue())
+
+    def test_a_plus_sign_in_an_exported_value_is_escaped_if_that_fits(self):
+        for given, expected in (({"a+b": "+01:00 x", "c+": "=+"}, "a+b=%2B01:00%20x,c+==%2B"),
+                                ({"k": "+" * 2730}, "k=" + "%2B" * 2730), ({"k": "+" * 2731}, "k=" + "+" * 2731)):
+            self.assertEqual(exported(sluice.testing.message(metadata=given), given), expected)
 
     def test_metadata_keys_are_checked(self):
         for parse, words in ((main.parse, "--mcp t=http://h --metadata a,,b"), (main.parse, "--list --metadata a"),
