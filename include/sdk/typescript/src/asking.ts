@@ -17,7 +17,7 @@ interface MessageOptions {
   type?: number;
   /** 0 to 7, the most urgent. Default: in a handler that of its message, otherwise 3. */
   priority?: number;
-  /** The message whose handler makes this call. Node.js knows it by itself; in a browser, name it. */
+  /** The message whose handler makes this call. Name it in a browser, and in a callback of a shared queue. */
   parent?: Input;
   /** In a handler: the call inherits no deadline, priority, metadata or user, and does not end with the request. */
   detached?: boolean;

@@ -114,6 +114,18 @@ it('what outlives its handler inherits nothing, but a repeated submission stays 
   await late;
 });
 
+it('a callback that another handler runs inherits from its `parent`', async (t) => {
+  const {agent, peer, serve, ask} = await open(t, READY);
+  let queued;
+  await serve('wait', (parent) => new Promise((resolve) => queued = () => resolve(agent.send('@a', '', {parent}))));
+  await serve('run', () => queued());
+  ask(2, '', {capability: 'wait', ...RECEIVED});
+  ask(4, '', {capability: 'run', metadata: 'request=8', user: {...ANN, name: 'bob'}});
+  assert.deepEqual(await carried(peer), INHERITED);
+  await peer.expect(Kind.part);
+  await peer.expect(Kind.part);
+});
+
 it('a handler passes nothing on through an agent of another tenant', async (t) => {
   const [own, same, other] = [await open(t, READY), await open(t, READY), await open(t, {...READY, tenant: 2})];
   await own.serve('work', () => Promise.all([same.agent.send('@a'), other.agent.send('@a')]));
