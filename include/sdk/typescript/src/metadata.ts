@@ -13,6 +13,8 @@ export interface User {
   readonly service: string;
   /** True if the caller acts for the user, and false if the caller is the user. */
   readonly delegated: boolean;
+  /** Returns SERVICE/NAME, which identifies the user. */
+  toString(): string;
 }
 
 export interface MetadataOptions {
@@ -87,7 +89,10 @@ export function metadataOf(fields: Fields): Metadata {
 
 /** @internal Returns a copy, so that a handler cannot change what its calls inherit. */
 export function userOf({user}: Fields): User | undefined {
-  return user && {name: user.name, service: user.service, delegated: user.delegated};
+  if (!user) return undefined;
+  const copy = {name: user.name, service: user.service, delegated: user.delegated};
+  // Without this method, every user would be the same key '[object Object]'.
+  return Object.defineProperty(copy, 'toString', {value: () => textOf(copy)});
 }
 
 /** @internal Returns the user as SERVICE/NAME, or '' for none. */

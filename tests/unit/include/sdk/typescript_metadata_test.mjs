@@ -164,6 +164,7 @@ it('a test message has metadata, a user and their headers', () => {
   assert.deepEqual([plain.metadata, plain.user, plain.headers()], [{}, undefined, {}]);
   const direct = testing.message('', {caller: 'a/b/people/7', user: 'ann'});
   assert.deepEqual(direct.user, {...ANN, delegated: false});
+  assert.equal(`${direct.user}`, 'a/b/people/ann');
   assert.deepEqual(direct.headers(), {'Sluice-For-User': 'a/b/people/ann'});
   for (const name of ['zoë/x', 'ann ', 'a\r\nb: c']) {
     const message = testing.message('', {metadata: {a: 'b\n'}, forUser: `a/b/people/${name}`});
