@@ -138,8 +138,8 @@ class Baggage {
     auto entry = parse_entry(text);
     if (!entry) {
       return fail(ErrorCode::kInvalidArgument,
-                  "expected KEY=VALUE as in W3C Baggage, with a percent-encoded UTF-8 value and "
-                  "without properties");
+                  "expected KEY=VALUE as in W3C Baggage, without properties; percent-encode the "
+                  "UTF-8 value, with %2C for a comma and %20 for a space");
     }
     if (find(entry->key) != nullptr)
       return fail(ErrorCode::kInvalidArgument, "an earlier entry has the same key");
