@@ -25,8 +25,11 @@ std::expected<CheckedContext, Failure> checked_context(const GivenContext& given
                                                        bool is_encrypted) {
   if (!given.metadata && !given.user && !given.default_metadata && !given.default_user) return {};
   Result<agentlib::ContextPtr> defaults = nullptr;
+  bool omits_user = false;
   if (given.is_carried && is_encrypted) {
     const bool is_covered = given.default_user && agent::may_act_for(pass, *given.default_user);
+    omits_user =
+        !is_covered && !given.user && !pass.users && !given.default_user.value_or("").empty();
     defaults = agentlib::parse_context(given.default_metadata.value_or(""),
                                        is_covered ? *given.default_user : std::string_view());
   }
@@ -35,7 +38,7 @@ std::expected<CheckedContext, Failure> checked_context(const GivenContext& given
   const Status ok = agentlib::set_context(
       options, {.metadata = given.metadata, .for_user = given.user}, *std::move(defaults));
   if (!ok) return invalid_context(ok.error().message());
-  CheckedContext context{options.context, options.flags};
+  CheckedContext context{options.context, options.flags, omits_user};
   if (!agentlib::has_explicit_context(options)) return context;
   if (!context.user().empty() && !agent::may_act_for(pass, context.user()))
     return std::unexpected(denial_of_user(pass, *context.values->user));

@@ -29,6 +29,7 @@ struct GivenContext {
 struct CheckedContext {
   agentlib::ContextPtr values = nullptr;
   std::uint32_t flags = 0;  // SLUICE_METADATA and SLUICE_FOR_USER mark the explicit values.
+  bool omits_user = false;  // The service's pass does not cover the inherited user.
 
   bool is_empty() const noexcept { return values == nullptr; }
   // Returns SERVICE/NAME, or an empty text.

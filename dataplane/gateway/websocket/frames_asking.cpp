@@ -129,6 +129,8 @@ std::expected<std::unique_ptr<CallHandle>, Failure> FrameClient::begin_call(
   if (const Failure* access_error = authentication_.access_error())
     return std::unexpected(*access_error);
   if (!context) return std::unexpected(context.error());
+  if (context->omits_user)
+    authentication_.agent().engine().tally().lose_once(agentlib::Counter::kDroppedUser);
   if (!context->is_empty()) ask.call_context = &*context;
   return authentication_.agent().ask(ask,
                                      [this, call](const auto& part) { forward_reply(call, part); });

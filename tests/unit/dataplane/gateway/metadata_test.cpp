@@ -240,6 +240,21 @@ TEST_F(Metadata, WithoutTheClaimAnInheritedUserIsOmittedAndAnExplicitOneDenied) 
   EXPECT_EQ(call(*user, R"("for_user":"a/b/people/bob")"), "denied");
 }
 
+TEST_F(Metadata, AClientIsWarnedOnceOfAnOmittedUser) {
+  const auto warns = [&](Client& client, std::string_view fields) {
+    client.signals.clear();
+    client.say(Kind::kCall, number_ += 2,
+               fmt::format(R"({{"to":"@web/a","inherited_user":"a/b/people/bob"{}}})", fields));
+    gateway_.pass(6000);
+    return client.signals.contains("--act-for");
+  };
+  EXPECT_FALSE(warns(*connect(desk_), ""));
+  const auto service = connect(plain_);
+  EXPECT_FALSE(warns(*service, R"(,"for_user":"")"));
+  EXPECT_TRUE(warns(*service, ""));
+  EXPECT_FALSE(warns(*service, ""));
+}
+
 TEST_F(Metadata, BlockingAUserCancelsTheRequestsMadeForThatUser) {
   const auto desk = connect(desk_);
   desk->say(Kind::kOffer, number_ += 2, R"({"capabilities":["web/desk"]})");

@@ -62,6 +62,21 @@ TEST_F(Context, AnUncoveredUserIsDeniedIfExplicitAndOmittedIfInherited) {
   }
 }
 
+TEST_F(Context, AnOmittedUserIsCountedAndCausesOneWarning) {
+  Agent& pay = start(kPay);
+  Agent& web = start("acme/prod/web/1");
+  web.driver.engine().options().warns = true;
+  const ContextPtr inherited = parse_context(kMetadata, kAnn).value();
+  deliver(web, request(kPay, "text", {.for_user = ""}, inherited), pay);
+  EXPECT_EQ(web.counter("dropped_user"), 0U);
+  for (int i = 0; i < 2; ++i) {
+    deliver(web, request(kPay, "text", {}, inherited), pay);
+    run(6000);
+  }
+  EXPECT_EQ(web.counter("dropped_user"), 2U);
+  EXPECT_THAT(web.warnings, testing::ElementsAre(HasSubstr("--act-for")));
+}
+
 TEST_F(Context, AnOptionReplacesOnlyItsOwnInheritedValue) {
   Agent& pay = start(kPay);
   Agent& desk = start_desk();

@@ -53,6 +53,9 @@ constexpr CounterRow kCounterRows[] = {
     {"dropped_metadata",
      "calls sent without their metadata and user because the receiver has an older library, is in "
      "another tenant or does not encrypt (later ones are only counted)"},
+    {"dropped_user",
+     "calls sent without their inherited user because this agent's pass needs --act-for with the "
+     "service of that user (later ones are only counted)"},
 };
 static_assert(std::size(kCounterRows) == std::to_underlying(Counter::kCount));
 

@@ -52,6 +52,7 @@ enum class Counter : std::uint8_t {
   kPublishedPartly,
   kSubscriptionGaps,
   kDroppedMetadata,
+  kDroppedUser,
   kCount,
 };
 
