@@ -13,6 +13,7 @@ from .messages import Json, Message
 KEY = "sluice/caller"
 
 Principal: TypeAlias = tuple[int | str | None, ...]
+Party: TypeAlias = tuple[str, Principal | None]
 
 
 def principal_of(message: sluice.Message) -> Principal | None:
@@ -28,6 +29,11 @@ class Origin(NamedTuple):
     sender: str
     identity: Json  # This patch of `_meta` names the caller. It is empty for a plaintext call.
     principal: Principal | None
+
+    @property
+    def party(self) -> Party:
+        """Tells agents apart, and also the users for whom one agent acts."""
+        return self.sender, self.principal
 
     @staticmethod
     def of(message: sluice.Message) -> "Origin":

@@ -13,7 +13,7 @@ import secrets
 import time
 from collections.abc import AsyncGenerator, Collection
 
-from .caller import Origin, without_claims
+from .caller import Origin, Party, without_claims
 from .link import Link
 from .messages import (INTERNAL, INVALID_PARAMS, METHOD_NOT_FOUND, PREFIX, Down, Json, Message, Refused, error_for,
                        member_text)
@@ -99,7 +99,7 @@ class Questions:
         self._away: dict[str, Call] = {}  # by the state that their caller has got
         self._open: dict[int, Question] = {}
         self._keys = itertools.count()
-        self._cancelled: dict[str, float] = {}  # when a sender last gave a call up; the latest comes last
+        self._cancelled: dict[Party, float] = {}  # when a party last gave a call up; the latest comes last
         self._has_asked: dict[str, bool] = {}  # by the name of a tool or prompt that has run
         self._ahead: Call | None = None
         self._ahead_until = 0.0
@@ -288,10 +288,10 @@ class Questions:
         return self._calls - waiting or set(self._calls)
 
     def _may_be_cancelled(self, calls: set[Call]) -> bool:
-        """Whether the question may be that of a call which another sender has given up."""
+        """Whether the question may be that of a call which another party has given up."""
         since = time.monotonic() - CANCELLED_S
-        return any(at > since and any(call.origin.sender != sender for call in calls)
-                   for sender, at in self._cancelled.items())
+        return any(at > since and any(call.origin.party != party for call in calls)
+                   for party, at in self._cancelled.items())
 
     def _settle(self, key: int) -> None:
         question = self._open[key]
@@ -306,9 +306,9 @@ class Questions:
     def _forget(self, call: Call, has_ended: bool) -> None:
         self._learn(call, False)
         if not has_ended:
-            self._cancelled.pop(call.origin.sender, None)
-            self._cancelled[call.origin.sender] = time.monotonic()
-            if len(self._cancelled) > 2:  # of two senders, one is always another
+            self._cancelled.pop(call.origin.party, None)
+            self._cancelled[call.origin.party] = time.monotonic()
+            if len(self._cancelled) > 2:  # of two parties, one is always another
                 del self._cancelled[next(iter(self._cancelled))]
         for key, question in list(self._open.items()):
             if call in question.calls and not has_ended:

@@ -222,6 +222,23 @@ class QuestionTest(McpRig):
                 pass
         self.assertEqual((await self.call())["got"]["error"]["message"], questions.UNCLEAR)
 
+    async def test_a_call_that_another_user_of_the_same_agent_has_given_up_may_still_ask(self):
+        def user_of(message):
+            return sluice.User(message.json().get("params", {}).get("acts_for", "ann"), "a/b/people", True)
+
+        self.enterContext(mock.patch.multiple(sluice.Message, caller=sluice.Caller("a/b/desk/1", "a/b/desk", 1, "1"),
+                                              user=property(user_of)))
+        await self.start("--mcp", "t", "--", *STDIO, "old")
+        waiting = self.stream("tools/call", {"progressToken": 0}, name="wait")
+        await anext(waiting)
+        await waiting.aclose()
+        while "notifications/cancelled" not in [one.get("method") for one in await self.received()]:
+            pass
+        result = await self.call(acts_for="bob")
+        self.assertNotIn("inputRequests", result)
+        self.assertEqual(result["got"]["error"]["message"], questions.UNCLEAR)
+        self.assertIn("inputRequests", await self.call())
+
     async def test_a_caller_who_stays_away_frees_the_server(self):
         self.enterContext(mock.patch.object(questions, "ANSWER_S", 0))
         await self.start("--mcp", "t", "--", *STDIO, "old")
