@@ -86,9 +86,15 @@ void Channels::refresh(std::uint64_t now_ns) {
   const std::optional<agent::Pass>& first_pass = session_.identity().pass;
   const agent::Pass* pass = trust.vouched();
   if (pass == nullptr && first_pass) pass = &*first_pass;
-  engine_.sealing().claims = pass != nullptr && !pass->claims.act_for.empty()
-                                 ? std::make_shared<const agent::PassClaims>(pass->claims)
-                                 : nullptr;
+  auto& claims = engine_.sealing().claims;
+  const auto before =
+      std::exchange(claims, pass != nullptr && !pass->claims.act_for.empty()
+                                ? std::make_shared<const agent::PassClaims>(pass->claims)
+                                : nullptr);
+  // A receiver checks users against the pass with which the channel was opened. It would silently
+  // omit a user whom only the new pass covers, so the open channels are forgotten.
+  if (claims && (!before || before->act_for != claims->act_for))
+    engine_.tally().count(Counter::kDroppedHandshake, links_.sweep(0, now_ns));
   engine_.sealing().problem =
       !session_.seals()
           ? "only agents with a pass and without payload-keys can seal (encrypt) calls"

@@ -98,6 +98,47 @@ TEST_F(Context, TheReceiverChecksTheClaimItself) {
   expect_whole(deliver(web, request(kPay, "text"), pay), "text", kMetadata, "");
 }
 
+TEST_F(Context, AnotherPassAppliesToTheFirstCallOnAnOpenChannel) {
+  Agent& pay = start(kPay);
+  Agent& desk = start(kDesk);
+  const auto replace_pass = [&](const agent::PassClaims& claims) {
+    run(200);  // A late acknowledgement would renew the channel.
+    ASSERT_TRUE(desk.driver.session().offer_pass(vouching.pass_for(kDesk, claims), now_ns));
+    run(10);
+  };
+  expect_whole(deliver(desk, request(kPay, "text", {}), pay), "text", "", "");
+  replace_pass({.act_for = {"acme/prod/people"}});
+  expect_whole(deliver(desk, request(kPay, "text"), pay), "text");
+  replace_pass({.act_for = {"acme/prod/staff"}});
+  EXPECT_EQ(finish(submit(desk, request(kPay, "text"))).failure.reason, SLUICE_DENIED);
+  const std::string text(100'000, 'x');
+  expect_whole(deliver(desk, request(kPay, text, {kMetadata, "acme/prod/staff/bob"}), pay), text,
+               kMetadata, "acme/prod/staff/bob");
+  replace_pass({});
+  expect_whole(deliver(pay, request(kDesk, "text", {}), desk), "text", "", "");
+  expect_whole(deliver(desk, request(kPay, "text", {}, parse_context("", kAnn).value()), pay),
+               "text", "", "");
+}
+
+TEST_F(Context, CallsInBothDirectionsSurviveAPassWithOtherUsers) {
+  Agent& pay = start(kPay);
+  Agent& desk = start_desk();
+  expect_whole(deliver(desk, request(kPay, "text"), pay), "text");
+  pay.is_paused = desk.is_paused = true;
+  const Outcome& outgoing = submit(desk, request(kPay, "out"));
+  const Outcome& incoming = submit(pay, request(kDesk, "in", {}));
+  run(200);
+  ASSERT_TRUE(desk.driver.session().offer_pass(
+      vouching.pass_for(kDesk, {.act_for = {"acme/prod/people", "acme/prod/staff"}}), now_ns));
+  run(10);
+  pay.is_paused = false;
+  run(10);
+  desk.is_paused = false;
+  EXPECT_EQ(finish(outgoing).failure.reason, SLUICE_OK);
+  EXPECT_EQ(finish(incoming).failure.reason, SLUICE_OK);
+  expect_whole(pay.handled.back(), "out");
+}
+
 TEST_F(Context, ASignedInCallerIsTheUserOnlyInItsOwnTenant) {
   Agent& pay = start(kPay);
   Agent& ann = start("acme/prod/people/ann.gw-01", {}, agent::PassClaims{.users = true});
