@@ -85,6 +85,12 @@ export interface Channel {
   nextTurn(): Promise<void>;
 }
 
+/** @internal Knows for which call a handler runs, also after an await. */
+export interface CallStorage {
+  run<T>(call: Call | undefined, action: () => T): T;
+  getStore(): Call | undefined;
+}
+
 /** @internal */
 export class Call {
   connection: Channel | undefined;
@@ -96,6 +102,8 @@ export class Call {
   /** What the calls of its handler carry. */
   context: TraceContext | undefined;
   job: JobAttempt | undefined;
+  /** In Node.js, its handler runs in this storage. */
+  storage: CallStorage | undefined;
   /** Who has sent the latest part, read or not. */
   sender: string | undefined;
   /** Its handler has begun, and has not ended. */
@@ -174,7 +182,11 @@ export class Call {
     if (kind) this.#inbox = [];
     this.end(kind, fields);
     for (const follower of this.#followers ?? []) follower();
-    this.#aborter?.abort(error);
+    const aborter = this.#aborter;
+    if (!aborter) return;
+    // Listeners run in the current context, which may belong to the handler of another user's message.
+    if (this.storage) this.storage.run(undefined, () => aborter.abort(error));
+    else aborter.abort(error);
   }
 
   refuse(error: SluiceError): void {

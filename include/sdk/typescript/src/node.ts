@@ -13,7 +13,7 @@ import {dial} from './websocket.js';
 export * from './index.js';
 
 const KEYS = ['name', 'tenant', 'token', 'pass', 'routers', 'payload-keys', 'compress'];
-const context = new AsyncLocalStorage<Call>();
+const context = new AsyncLocalStorage<Call | undefined>();
 const exitActions = new Set<() => void>();
 const runExitActions = () => exitActions.forEach((action) => action());
 const SIGNALS = ['SIGTERM', 'SIGINT'];

@@ -1,5 +1,5 @@
 // What the package needs from Node.js or a browser.
-import type {Call} from './call.js';
+import type {CallStorage} from './call.js';
 import type {Options} from './options.js';
 
 /** @internal */
@@ -31,6 +31,5 @@ export interface Platform {
   nextTurn: () => Promise<void>;
   /** Calls the function when the process exits. Returns a function that cancels this. */
   watchExit?: (action: () => void) => () => void;
-  /** Knows for which call a handler runs, also after an await. */
-  context?: {run<T>(call: Call, action: () => T): T; getStore(): Call | undefined};
+  context?: CallStorage;
 }

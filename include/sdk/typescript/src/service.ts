@@ -263,6 +263,7 @@ export class Service {
     const run = () => spans ? answerInSpan(spans, handler, input, call, route) : answer(handler, input, call);
     served.running++;
     call.isRunning = true;
+    call.storage = context;
     try {
       const running = context ? context.run(call, run) : run();
       if (running) {

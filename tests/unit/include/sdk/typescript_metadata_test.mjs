@@ -134,6 +134,23 @@ it('a handler passes nothing on through an agent of another tenant', async (t) =
   await own.peer.expect(Kind.part);
 });
 
+it('an abort listener inherits nothing from the handler that has opened its agent', async (t) => {
+  const outer = await open(t, READY);
+  const opened = new Promise((resolve) => void outer.serve('work', async (message) => {
+    resolve(await open(t, READY));
+    await new Promise((end) => message.signal.addEventListener('abort', end));
+  }).then(() => outer.ask(2, '', {capability: 'work', ...RECEIVED})));
+  const {agent, peer, serve, ask} = await opened;
+  const listens = new Promise((resolve) => void serve('wait', ({signal}) => new Promise((end) => {
+    signal.addEventListener('abort', () => end(agent.send('@a')));
+    resolve();
+  })).then(() => ask(2, '', {capability: 'wait', user: {...ANN, name: 'bob'}})));
+  await listens;
+  peer.send(Kind.cancel, 2);
+  assert.deepEqual(await carried(peer), {});
+  outer.peer.send(Kind.cancel, 2);
+});
+
 it('an older gateway makes the options invalid, and gets no inherited values', async (t) => {
   const {agent, peer} = await open(t, {revision: 2, tenant: 1});
   for (const options of [{metadata: {a: '1'}}, {forUser: ANN}]) {
