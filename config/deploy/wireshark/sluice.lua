@@ -24,7 +24,8 @@ local refusals = {[0] = "none", "busy", "too large", "expired", "restarted", "ab
   "damaged", "superseded", "denied"}
 local option_kinds = {"seal", "hello", "welcome", "trace", "trace state", "job", "stand-in", "replica tag", "context"}
 local busy_types = {[0] = "no position", "queued", "leaving", "own message"}
-local denials = {[0] = "not stated", "not among the callers", "forbidden by the pass", "not encrypted"}
+local denials = {[0] = "not stated", "not among the callers", "forbidden by the pass", "not encrypted",
+  "user not covered by the pass"}
 local seal_modes = {[0] = "off", "offered", "required"}
 local statuses = {[0] = "OK", "BAD_REQUEST", "UNKNOWN_TENANT", "BAD_TOKEN", "BAD_TIME", "CONFLICT", "LIMIT",
   "NOT_FOUND", "NOT_READY", "UNAVAILABLE"}

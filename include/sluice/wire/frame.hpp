@@ -133,6 +133,7 @@ namespace denied_type {
 inline constexpr std::uint16_t kCallers = 1;  // its service is not among the receiver's callers
 inline constexpr std::uint16_t kPass = 2;     // the claim `call` of its pass does not allow it
 inline constexpr std::uint16_t kClear = 3;    // the receiver takes only sealed messages for this
+inline constexpr std::uint16_t kUser = 4;     // its pass does not cover the user of its stream
 }  // namespace denied_type
 
 // The SDK uses these fields only through frame_views.hpp and frame_writers.hpp.

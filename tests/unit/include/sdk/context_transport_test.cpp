@@ -34,6 +34,11 @@ class ContextTransport : public ContextFixture {
       return true;
     };
   }
+  void replace_pass(Agent& desk, std::vector<std::string> act_for) {
+    const agent::PassClaims claims{.act_for = std::move(act_for)};
+    ASSERT_TRUE(desk.driver.session().offer_pass(vouching.pass_for(kDesk, claims), now_ns));
+    run(10);
+  }
 
   const std::string longest_ = "k=" + std::string(Baggage::kMaxBytes - 2, 'v');
   const std::string longest_user_ = std::string(kAnn).append(235, 'n');
@@ -203,6 +208,52 @@ TEST_F(ContextTransport, ARollbackDuringALargeCallGivesTheExactPayload) {
   ASSERT_EQ(finish(outcome).failure.reason, SLUICE_OK) << outcome.failure.text;
   ASSERT_EQ(older.handled.size(), 1U);
   expect_whole(older.handled[0], text, "", "");
+}
+
+// Each pass of a service may use the name of any replica, and so continue that replica's messages.
+TEST_F(ContextTransport, ThePassOfEveryFragmentMustCoverTheUser) {
+  for (const bool is_covered : {true, false}) {
+    Agent& pay = start(kPay);
+    Agent& desk = start_desk();
+    const std::string text = pattern(5000);
+    int fragments = 0;
+    on_path = [&](std::string& datagram) { return datagram.size() < 1000 || ++fragments < 2; };
+    const Outcome& outcome = submit(desk, request(kPay, text));
+    run(5);
+    ASSERT_GE(fragments, 2);
+    replace_pass(desk, {"acme/prod/staff", is_covered ? "acme/prod/people" : "acme/prod/guests"});
+    on_path = [](std::string&) { return true; };
+    ASSERT_EQ(finish(outcome).failure.reason, SLUICE_OK) << outcome.failure.text;
+    ASSERT_EQ(pay.handled.size(), 1U);
+    expect_whole(pay.handled[0], text, kMetadata, is_covered ? kAnn : "");
+  }
+}
+
+TEST_F(ContextTransport, ThePassOfEveryChunkMustCoverTheUser) {
+  for (const bool is_covered : {true, false}) {
+    Agent& pay = start(kPay, {"pay"});
+    Agent& desk = start_desk();
+    CallOptions options = request("@pay", "first ");
+    options.flags |= SLUICE_MORE;
+    const Outcome& outcome = submit(desk, std::move(options));
+    run(200);
+    replace_pass(desk, {"acme/prod/staff", is_covered ? "acme/prod/people" : "acme/prod/guests"});
+    Payload chunk = Payload::copy(bytes_in("chunk"));
+    ASSERT_EQ(desk.driver.engine().write(outcome.id, chunk, SLUICE_LAST, now_ns),
+              ReplyOutcome::kTaken);
+    const Failure& failure = finish(outcome).failure;
+    if (is_covered) {
+      ASSERT_EQ(failure.reason, SLUICE_OK) << failure.text;
+      expect_whole(pay.handled.back(), "first chunk");
+    } else {
+      EXPECT_EQ(failure.reason, SLUICE_DENIED);
+      EXPECT_TRUE(failure.text.contains("--act-for")) << failure.text;
+      EXPECT_NE(failure.delivered, SLUICE_NOT_DELIVERED);  // A handler may have the first chunk.
+      run(5000);
+      EXPECT_TRUE(pay.handled.empty());
+      EXPECT_EQ(pay.driver.engine().status().memory, 0U);
+    }
+  }
 }
 
 TEST_F(ContextTransport, TheBlockIsErasedIfEncryptionEndsDuringTheCall) {

@@ -120,6 +120,8 @@ Failure CallErrors::denial_of(const Call& call, std::uint16_t why) const {
     failure.text =
         begin +
         ": its pass allows only calls to the capabilities listed with --call, addressed by name";
+  } else if (why == denied_type::kUser) {
+    failure.text = "this agent's new pass does not cover the user of the stream; see --act-for";
   } else {
     failure.text = begin + ": it is not among the callers that the other agent allows";
   }

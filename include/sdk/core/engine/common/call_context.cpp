@@ -74,7 +74,12 @@ std::string write_context_block(const Baggage& metadata, std::string_view user) 
   return ProtobufWriter().bytes(kMetadataField, metadata.text()).bytes(kUserField, user).take();
 }
 
-ContextPtr read_context_block(Bytes block, const PeerIdentity* caller) {
+bool may_name_user(const PeerIdentity& sender, std::string_view user) {
+  return sender.is_of_own_tenant() && agent::may_act_for(sender.claims(), user);
+}
+
+ContextPtr read_context_block(Bytes block, const PeerIdentity* caller,
+                              std::span<const std::shared_ptr<const PeerIdentity>> others) {
   if (caller == nullptr || !caller->is_of_own_tenant()) return nullptr;
   std::string_view metadata;
   std::string_view user;
@@ -84,7 +89,8 @@ ContextPtr read_context_block(Bytes block, const PeerIdentity* caller) {
     if (field->number == kUserField) user = field->bytes;
   }
   if (reader.is_damaged()) return nullptr;
-  if (!agent::may_act_for(caller->claims(), user)) user = {};
+  const auto covers_user = [&](const auto& sender) { return may_name_user(*sender, user); };
+  if (!covers_user(caller) || !std::ranges::all_of(others, covers_user)) user = {};
   return parse_context(metadata, user).value_or(nullptr);
 }
 

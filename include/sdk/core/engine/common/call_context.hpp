@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -53,9 +54,13 @@ ContextPtr context_of(const Message& message);
 
 // Returns the block for these values, which is empty if both are.
 std::string write_context_block(const Baggage& metadata, std::string_view user);
-// Returns what a receiver may believe of a block from this caller, which is null in plaintext. A
-// user whom the caller's pass does not cover is omitted. The result is null for a malformed block,
-// and for a caller of another tenant.
-ContextPtr read_context_block(Bytes block, const PeerIdentity* caller);
+// Returns whether the sender belongs to this agent's tenant, and its pass covers SERVICE/NAME.
+bool may_name_user(const PeerIdentity& sender, std::string_view user);
+// Returns what a receiver may believe of a block from this caller, which is null in plaintext.
+// `others` have sent fragments of the same message under other passes. The user is omitted unless
+// all passes cover it. The result is null for a malformed block, and for a caller of another
+// tenant.
+ContextPtr read_context_block(Bytes block, const PeerIdentity* caller,
+                              std::span<const std::shared_ptr<const PeerIdentity>> others = {});
 
 }  // namespace sluice::agentlib

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <vector>
 
 #include "sdk/core/engine/common/chunks.hpp"
@@ -21,6 +22,7 @@ struct Input : PartsIn {
   bool wants_parts = false;  // The program waits for SLUICE_EVENT_READABLE.
   bool is_read = false;      // The program has begun to read.
   bool is_awaited = false;   // The program has asked for a chunk that has not arrived.
+  std::string user;          // The pass of each chunk must cover this delegated user, if any.
 };
 
 struct Request : InBlock {

@@ -5,6 +5,8 @@
 #include <string_view>
 #include <utility>
 
+#include "sdk/core/engine/common/call_context.hpp"
+
 namespace sluice::agentlib {
 
 // Messages in parts that are joined here must leave room for each other to grow.
@@ -17,6 +19,7 @@ void StreamReceiver::start(Request& request, MessagePtr first) {
   request.input = std::make_unique<Input>();
   Input& input = *request.input;
   input.next_part = 1;
+  if (first->context && first->context->user) input.user = first->context->user->text();
   first->flags |= SLUICE_PART;
   if (inputs_.options.hands_out_parts) return admission_.add(std::move(first), inputs_.now_ns);
   input.is_joined = true;
@@ -67,6 +70,9 @@ void StreamReceiver::handle_fragment(Peer& peer, const Received& in, FragmentVie
       (inputs_.sealing.mode != Seal::kOff || access_.has_lists()))
     return transport_.refusals().deny(peer.id(), frame, denied_type::kClear);
   Input& input = *request->input;
+  // A handler may already work for the user, so it is too late to omit the user instead.
+  if (!input.user.empty() && in.caller != nullptr && !may_name_user(*in.caller, input.user))
+    return transport_.refusals().deny(peer.id(), frame, denied_type::kUser);
   const std::uint64_t most_joined =
       std::min<std::uint64_t>(SLUICE_MAX_MESSAGE_BYTES, inputs_.options.max_memory / 8 * 3);
   if (input.is_joined && input.bytes + size > most_joined) {

@@ -7,6 +7,8 @@
 
 #include "sdk/core/engine/common/call_context.hpp"
 #include "sdk/core/engine/common/compression.hpp"
+#include "sdk/core/engine/common/peer_identity.hpp"
+#include "sluice/agent/pass.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -30,6 +32,16 @@ std::optional<ContextOption> read_options(const Received& in, FragmentView frame
   if (!in.has_options() || frame.offset() != 0 || !frame.starts_transfer()) return std::nullopt;
   in.copy_options_to(message);
   return find_context(in.header);
+}
+
+// Any pass of a service can continue a message under the same name. Without this record, a pass
+// could supply the block or the payload, and have its user verified against the first pass.
+void note_other_sender(Incoming& incoming, const PeerIdentity& sender) {
+  const auto has_same_pass = [&](const auto& one) { return one->claims() == sender.claims(); };
+  const auto& caller = incoming.message->caller;
+  if (caller && !has_same_pass(caller) &&
+      std::ranges::none_of(incoming.other_senders, has_same_pass))
+    incoming.other_senders.push_back(sender.shared_from_this());
 }
 
 }  // namespace
@@ -79,9 +91,10 @@ Assembled Reassembler::extend(Incoming& incoming, const Received& in, FragmentVi
   copy_bytes(fragment, message->bytes() + frame.offset());
   if (const auto context = read_options(in, frame, *message)) incoming.context = context;
   if (in.caller == nullptr) message->caller.reset();
+  if (in.caller != message->caller.get()) note_other_sender(incoming, *in.caller);
   incoming.last_ns = now_ns;
   if (!incoming.have.covers(size)) return {};
-  const RefuseReason refused = unpack(message, in, incoming.context);
+  const RefuseReason refused = unpack(message, in, incoming.context, incoming.other_senders);
   if (refused == RefuseReason::kBusy) return {nullptr, refused};  // The last fragment comes again.
   if (refused != RefuseReason::kNone) memory_.release(size);
   MessagePtr whole = std::move(message);
@@ -89,15 +102,17 @@ Assembled Reassembler::extend(Incoming& incoming, const Received& in, FragmentVi
   return {refused == RefuseReason::kNone ? std::move(whole) : nullptr, refused};
 }
 
-RefuseReason Reassembler::unpack(MessagePtr& message, const Received& in,
-                                 const std::optional<ContextOption>& context) {
+RefuseReason Reassembler::unpack(
+    MessagePtr& message, const Received& in, const std::optional<ContextOption>& context,
+    std::span<const std::shared_ptr<const PeerIdentity>> other_senders) {
   const std::size_t size = message->size;
   if (context && !context->describes(size)) return RefuseReason::kDamaged;
   const std::size_t payload_bytes = context ? context->payload_bytes.get() : size;
   if (payload_bytes > max_payload_bytes()) return RefuseReason::kTooLarge;
   if (!context) return is_compressed(in) ? decompress(message, size) : RefuseReason::kNone;
-  ContextPtr verified = read_context_block(
-      Bytes(message->bytes(), size).last(context->block_bytes.get()), message->caller.get());
+  ContextPtr verified =
+      read_context_block(Bytes(message->bytes(), size).last(context->block_bytes.get()),
+                         message->caller.get(), other_senders);
   if (is_compressed(in)) {
     const RefuseReason refused = decompress(message, payload_bytes);
     if (refused != RefuseReason::kNone) return refused;

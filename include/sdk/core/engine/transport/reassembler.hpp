@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <vector>
 
 #include "sdk/core/engine/common/datagram.hpp"
@@ -28,6 +29,8 @@ struct Incoming {
   Ranges have;                // the bytes that have arrived
   std::uint64_t last_ns = 0;  // when the latest fragment arrived
   std::optional<ContextOption> context = std::nullopt;  // from the first fragment
+  // These have sent fragments under passes other than that of the message's caller.
+  std::vector<std::shared_ptr<const PeerIdentity>> other_senders = {};
 };
 
 // The result of adding a fragment. If neither field is set, more fragments are needed.
@@ -129,7 +132,8 @@ class Reassembler {
   // Reduces a complete message to its payload, and adjusts the memory budget. Returns kNone, or
   // else kDamaged, kTooLarge, or kBusy if memory is short. After these, the message is unchanged.
   RefuseReason unpack(MessagePtr& message, const Received& in,
-                      const std::optional<ContextOption>& context);
+                      const std::optional<ContextOption>& context,
+                      std::span<const std::shared_ptr<const PeerIdentity>> other_senders = {});
   // Like unpack(), for a message that begins with this many compressed bytes.
   RefuseReason decompress(MessagePtr& message, std::size_t compressed_bytes);
   std::uint64_t max_payload_bytes() const noexcept {
