@@ -91,10 +91,9 @@ void Channels::refresh(std::uint64_t now_ns) {
       std::exchange(claims, pass != nullptr && !pass->claims.act_for.empty()
                                 ? std::make_shared<const agent::PassClaims>(pass->claims)
                                 : nullptr);
-  // A receiver checks users against the pass with which the channel was opened. It would silently
-  // omit a user whom only the new pass covers, so the open channels are forgotten.
-  if (claims && (!before || before->act_for != claims->act_for))
-    engine_.tally().count(Counter::kDroppedHandshake, links_.sweep(0, now_ns));
+  // A receiver checks users against the pass of the handshake. It would silently omit a user whom
+  // only the new pass covers, so all channels are forgotten, including those that are not open yet.
+  if (claims && (!before || before->act_for != claims->act_for)) links_ = SealLinks();
   engine_.sealing().problem =
       !session_.seals()
           ? "only agents with a pass and without payload-keys can seal (encrypt) calls"

@@ -2,6 +2,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <memory>
 #include <string>
 #include <utility>
@@ -118,6 +119,24 @@ TEST_F(Context, AnotherPassAppliesToTheFirstCallOnAnOpenChannel) {
   expect_whole(deliver(pay, request(kDesk, "text", {}), desk), "text", "", "");
   expect_whole(deliver(desk, request(kPay, "text", {}, parse_context("", kAnn).value()), pay),
                "text", "", "");
+}
+
+TEST_F(Context, AnotherPassAppliesToAChannelThatIsNotOpenYet) {
+  Agent& pay = start(kPay);
+  Agent& desk = start(kDesk);
+  on_path = [](std::string& datagram) { return !has(datagram, OptionKind::kSeal); };
+  const Outcome& earlier = submit(desk, request(kPay, "earlier", {}));
+  run(10);
+  ASSERT_TRUE(desk.driver.session().offer_pass(
+      vouching.pass_for(kDesk, {.act_for = {"acme/prod/people"}}), now_ns));
+  run(10);
+  const Outcome& later = submit(desk, request(kPay, "later"));
+  on_path = [](std::string&) { return true; };
+  EXPECT_EQ(finish(earlier).failure.reason, SLUICE_OK);
+  EXPECT_EQ(finish(later).failure.reason, SLUICE_OK);
+  ASSERT_EQ(pay.handled.size(), 2U);
+  std::ranges::sort(pay.handled, {}, &Handled::text);
+  expect_whole(pay.handled[1], "later");
 }
 
 TEST_F(Context, CallsInBothDirectionsSurviveAPassWithOtherUsers) {
