@@ -40,7 +40,7 @@ bool Engine::finish(std::uint64_t now_ns) {
 std::optional<Event> Engine::take_event(bool own) {
   std::optional<Event> event;  // the only one that is returned, so that it is not moved again
   if (own) {
-    if (!events_.own().empty()) event = events_.own().pop();
+    if (!events_.own().empty()) events_.own().pop_into(event);
   } else if (MessagePtr message = server_.handlers().fetch()) {
     event.emplace();
     event->id = message->id;

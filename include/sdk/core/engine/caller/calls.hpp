@@ -185,12 +185,14 @@ class Calls {
   // event.
   void destroy(Call& call);
   // Queues an event in the queue that the call's options select, and counts a success in the
-  // statistics. The events of child calls and posts go to emit_internal() instead.
-  void emit(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure);
+  // statistics. The events of child calls and posts go to emit_internal() instead. Only
+  // SLUICE_EVENT_FAILED has a failure, which is moved into the event.
+  void emit(sluice_event_kind kind, const Call& call, MessagePtr message,
+            Failure* failure = nullptr);
   // Passes a child call's reply to the program as a chunk of its collector, or records the child's
   // failure there. Events of posts are dropped, and a failed post is counted.
   void emit_internal(sluice_event_kind kind, const Call& call, MessagePtr message,
-                     Failure&& failure);
+                     Failure* failure);
 
   // Returns whether the limits on unacknowledged chunks and on memory allow another chunk, and
   // `spare_chunks` more.

@@ -7,7 +7,7 @@
 namespace sluice::agentlib {
 
 void Calls::succeed(sluice_event_kind kind, Call& call, MessagePtr message) {
-  emit(kind, call, std::move(message), {});
+  emit(kind, call, std::move(message));
   destroy(call);
 }
 
@@ -25,7 +25,7 @@ void Calls::fail(Call& call, Failure failure, std::uint64_t now_ns) {
   if (call.collector == 0 && !call.options.is_post) tally_.fail(failure.reason);
   if (is_shutting_down_ && !call.wants_reply()) tally_.lose(Counter::kDroppedUnsent);
   statistics_.count(call, &failure, now_ns);
-  emit(SLUICE_EVENT_FAILED, call, nullptr, std::move(failure));
+  emit(SLUICE_EVENT_FAILED, call, nullptr, &failure);
   destroy(call);
 }
 
@@ -147,23 +147,24 @@ void Calls::destroy(Call& call) {
 
 // ---- Events.
 
-void Calls::emit(sluice_event_kind kind, const Call& call, MessagePtr message, Failure&& failure) {
+void Calls::emit(sluice_event_kind kind, const Call& call, MessagePtr message, Failure* failure) {
   if (call.collector != 0 || call.options.is_post)
-    return emit_internal(kind, call, std::move(message), std::move(failure));
+    return emit_internal(kind, call, std::move(message), failure);
   if (kind == SLUICE_EVENT_REPLY || kind == SLUICE_EVENT_DELIVERED)
     statistics_.count(call, nullptr, inputs_.now_ns);
   if (message) message->id = call.id;
-  Event event{.kind = kind,
-              .id = call.id,
-              .user = call.options.user,
-              .message = std::move(message),
-              .failure = std::move(failure)};
-  if (call.options.events != nullptr) return call.options.events->push(std::move(event));
-  call.options.own ? events_.own().push(std::move(event)) : events_.push(std::move(event));
+  Fifo<Event>* queue = call.options.events;
+  if (queue == nullptr && call.options.own) queue = &events_.own();
+  Event& event = queue != nullptr ? queue->emplace() : events_.emplace();
+  event.kind = kind;
+  event.id = call.id;
+  event.user = call.options.user;
+  event.message = std::move(message);
+  if (failure != nullptr) event.failure = std::move(*failure);
 }
 
 void Calls::emit_internal(sluice_event_kind kind, const Call& call, MessagePtr message,
-                          Failure&& failure) {
+                          Failure* failure) {
   if (call.options.is_post && kind == SLUICE_EVENT_FAILED) tally_.count(Counter::kDroppedPost);
   Call* collector = calls_.find(call.collector);
   if (collector == nullptr) {
@@ -177,15 +178,18 @@ void Calls::emit_internal(sluice_event_kind kind, const Call& call, MessagePtr m
   }
   if (inputs_.now_ns >= collector->options.deadline_ns) return;  // end_collection() says so
   reply.has_ended = true;
-  if (failure.reason != SLUICE_UNREACHABLE || failure.delivered != SLUICE_NOT_DELIVERED)
-    reply.fail(failure.reason, std::move(failure.text));
+  if (failure == nullptr) {
+    reply.reason = SLUICE_OK;  // The replica may have refused another copy of the offer.
+  } else if (failure->reason != SLUICE_UNREACHABLE || failure->delivered != SLUICE_NOT_DELIVERED) {
+    reply.fail(failure->reason, std::move(failure->text));
+  }
 }
 
 void Calls::emit_chunk(Call& call, MessagePtr message) {
   if (!call.has_parts) statistics_.note_first_chunk(call);
   call.has_parts = true;
   ++call.unread_parts;
-  emit(SLUICE_EVENT_PART, call, std::move(message), {});
+  emit(SLUICE_EVENT_PART, call, std::move(message));
 }
 
 std::uint32_t Calls::unread_chunks(const Call& call) const noexcept {

@@ -26,6 +26,7 @@ MessagePtr ChunkJoiner::join(PartsIn& in) {
 }
 
 void ChunkJoiner::discard(PartsIn& in, bool were_added) {
+  if (in.early.empty() && in.parts.empty()) return;
   for (const auto& [part, message] : in.early)
     memory_.release(message->size);
   for (const MessagePtr& message : in.parts) {

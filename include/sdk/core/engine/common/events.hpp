@@ -34,6 +34,12 @@ class EventQueue {
     event.earlier_messages = messages_;
     events_.push(std::move(event));
   }
+  // Like push(), but the caller fills in the event.
+  Event& emplace() {
+    Event& event = events_.emplace();
+    event.earlier_messages = messages_;
+    return event;
+  }
   // Call this whenever an incoming message becomes ready for the program.
   void count_message() noexcept { ++messages_; }
   // Returns whether the first event is older than all of the messages that are still ready.
@@ -44,11 +50,7 @@ class EventQueue {
   bool empty() const noexcept { return events_.empty(); }
   std::size_t size() const noexcept { return events_.size(); }
   // Moves the first event to `event`. The queue must not be empty.
-  Event& pop_into(std::optional<Event>& event) {
-    Event& taken = event.emplace(std::move(events_.front()));
-    events_.drop_front();
-    return taken;
-  }
+  Event& pop_into(std::optional<Event>& event) { return events_.pop_into(event); }
   // Returns the separate queue for calls with CallOptions::own, which the library itself awaits.
   Fifo<Event>& own() noexcept { return own_; }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -21,8 +22,13 @@ class Fifo {
 
   void push(const T& item) { push(T(item)); }
   void push(T&& item) {
-    if (first_ > kSpare && first_ > size()) forget_taken();
+    make_room();
     items_.push_back(std::move(item));
+  }
+  // Appends a default element, which the caller fills in. This saves moving a large one.
+  T& emplace() {
+    make_room();
+    return items_.emplace_back();
   }
   // Like push(), but the item passes those at the end that it is before.
   template <class Order>
@@ -36,6 +42,12 @@ class Fifo {
     T item = std::move(front());
     drop_front();
     return item;
+  }
+  // Like pop(), but moves the element only once.
+  T& pop_into(std::optional<T>& item) {
+    item.emplace(std::move(front()));
+    drop_front();
+    return *item;
   }
   // Like pop(), for an element that was moved out of front().
   void drop_front() {
@@ -56,6 +68,9 @@ class Fifo {
   }
 
  private:
+  void make_room() {
+    if (first_ > kSpare && first_ > size()) forget_taken();
+  }
   void forget_taken() {
     items_.erase(items_.begin(), items_.begin() + static_cast<std::ptrdiff_t>(first_));
     first_ = 0;

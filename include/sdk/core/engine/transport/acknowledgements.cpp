@@ -30,6 +30,15 @@ void Acknowledgements::add_bulk(FragmentView frame, const Bulk& bulk, std::uint6
 }
 
 inline void Acknowledgements::add_packet(std::uint32_t packet) {
+  const bool is_next = first_unacknowledged_ != 0 && packet == packets_.next();
+  if (is_next && packets_between(first_unacknowledged_, packet) < 64) {
+    packets_.add(packet);
+  } else {
+    add_any_packet(packet);
+  }
+}
+
+void Acknowledgements::add_any_packet(std::uint32_t packet) {
   constexpr std::size_t kMaxOverflow = 64;
   const bool has_room = overflow_.size() < kMaxOverflow;
   std::uint32_t& first = first_unacknowledged_;

@@ -97,9 +97,11 @@ class Acknowledgements {
   }
 
  private:
+  // Like add_any_packet(), but faster for a packet that continues the unacknowledged ones.
+  void add_packet(std::uint32_t packet);
   // Adds the number to `packets_`. If that would push out unacknowledged packets, or the packet is
   // very late, these go to `overflow_`.
-  void add_packet(std::uint32_t packet);
+  void add_any_packet(std::uint32_t packet);
 
   PacketWindow packets_;                // which of the latest 64 packets have arrived
   Fifo<PacketWindow> overflow_;         // at most 64 windows, each of which needs its own frame

@@ -53,15 +53,21 @@ std::vector<Peer*> PeerTable::all() {
 
 void PeerTable::schedule(Peer& peer) {
   auto& entry = static_cast<Entry&>(peer);
-  if (has_many_peers_) {
-    uplink_.advance(inputs_.now_ns);
-    downlink_.advance(inputs_.now_ns);
-    share_uplink(entry);
-  }
+  if (has_many_peers_) advance_links(entry);
   update_expected(entry);
-  if (entry.is_ready) return;
-  entry.is_ready = true;
-  ready_.push(&entry);
+  if (!entry.is_ready) make_ready(entry);
+}
+
+// These two are not inlined, so that schedule() saves no registers for a peer that is ready.
+[[gnu::noinline]] void PeerTable::advance_links(Entry& peer) noexcept {
+  uplink_.advance(inputs_.now_ns);
+  downlink_.advance(inputs_.now_ns);
+  share_uplink(peer);
+}
+
+[[gnu::noinline]] void PeerTable::make_ready(Entry& peer) {
+  peer.is_ready = true;
+  ready_.push(&peer);
 }
 
 void PeerTable::share_uplink(Entry& peer) noexcept {

@@ -117,6 +117,8 @@ class PeerTable {
     downlink_.set_expected(peer.downlink, !peer.incoming().empty() || peer.owes_replies());
   }
   void count_packet(Peer& peer, FrameView frame, std::size_t bytes, std::uint64_t now_ns) noexcept;
+  void advance_links(Entry& peer) noexcept;
+  void make_ready(Entry& peer);
   // Reports the fate of the peer's packets to the uplink, and gives its path the current share.
   void share_uplink(Entry& peer) noexcept;
 

@@ -64,6 +64,7 @@ Assembled Reassembler::begin(const Received& in, FragmentView frame, bool has_ro
   const std::optional<ContextOption> context = read_options(in, frame, *message);
   copy_bytes(fragment, message->bytes() + frame.offset());
   if (fragment.size() == size) {
+    if (!context && !is_compressed(in) && size <= max_payload_bytes()) return {std::move(message)};
     const RefuseReason refused = unpack(message, in, context);
     if (refused == RefuseReason::kNone) return {std::move(message)};
     memory_.release(size);
