@@ -1,4 +1,4 @@
-"""Starts and measures the DPDK programs that router_bench.py compares: routers, and dpdk-testpmd."""
+"""Starts and measures the DPDK programs that router_bench.py compares: routers, dpdk-testpmd and l3fwd."""
 import itertools
 import json
 import os
@@ -39,6 +39,7 @@ class Program:
         self.samples: list[float] = []
         self.facts: dict[str, object] = {}  # more params of the result
         self.reference: dict[str, object] = {}  # the params of the dpdk-testpmd that it is compared with
+        self.flows: int | None = None  # those of the l3fwd that it is compared with
         self.log = log
         with open(log, "w", encoding="utf-8") as out:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=out)

@@ -2,10 +2,10 @@
 """Measures the processor time per message in the whole router: both processes as installed, on the fastest link.
 
 The worker receives the same messages again and again from a pcap port, and sends them to a null port. For comparison,
-dpdk-testpmd does the same. All programs are started first; then one after the other is measured while the others are
-stopped (SIGSTOP). Measures the processor time of the worker's thread, so other programs on the machine have little
-influence; compare machines and versions only by the ratio to testpmd, and kinds of traffic by the ratio to ipv4. Needs
-root; runs in namespaces of its own. Prints one JSON object per result, for scripts/bench.
+dpdk-testpmd and l3fwd do the same. All programs are started first; then one after the other is measured while the
+others are stopped (SIGSTOP). Measures the processor time of the worker's thread, so other programs on the machine have
+little influence; compare machines and versions only by the ratio to testpmd, and kinds of traffic by the ratio to ipv4.
+Needs root; runs in namespaces of its own. Prints one JSON object per result, for scripts/bench.
 
 With --traffic, each kind is measured in each setting of --agents, --guard and --workers. Without it, only ipv4 is; the
 others get the fewest agents (if these are at most a million), the fewest workers, and source guard if it is listed.
@@ -27,6 +27,7 @@ import time
 
 import callgrind
 import captures
+import l3fwd
 import traffic
 from programs import Program, fail, find, ratio, say
 
@@ -69,6 +70,9 @@ def options_of(words):
     parser.add_argument("--runs", type=int, help="default: 15, with --instructions 1")
     parser.add_argument("--seconds", type=float, help="length of a run; default: 0.2, with --instructions 1")
     parser.add_argument("--no-testpmd", action="store_true")
+    parser.add_argument("--no-l3fwd", action="store_true")
+    parser.add_argument("--l3fwd-sources", type=pathlib.Path, metavar="FOLDER",
+                        help=f"DPDK's folder examples/l3fwd, for the installed version; default: {l3fwd.SOURCES}")
     parser.add_argument("--huge-pages", choices=("auto", "off"), default="auto",
                         help="auto: reserves what is missing, and gives it back afterwards")
     parser.add_argument("--during", default="",
@@ -93,8 +97,11 @@ def options_of(words):
         options.kinds = traffic.KINDS if options.traffic is None else traffic.kinds_named(options.traffic)
     except ValueError as error:
         parser.error(f"--traffic: {error}")
+    if options.l3fwd_sources and not l3fwd.has_sources(options.l3fwd_sources):
+        parser.error(f"--l3fwd-sources: {options.l3fwd_sources} does not contain the sources of l3fwd")
+    options.l3fwd_sources = options.l3fwd_sources or l3fwd.SOURCES
     if options.instructions:
-        options.huge_pages, options.no_testpmd = "off", True
+        options.huge_pages, options.no_testpmd, options.no_l3fwd = "off", True, True
     return options
 
 
@@ -134,6 +141,19 @@ def testpmd_memory(reference):
 def modes_for(reference):
     is_usual = reference["workers"] == 1 and reference["frames"] == traffic.REFERENCE.name
     return ("5tswap", "io") if is_usual else ("5tswap",)
+
+
+def flows_of(setting):
+    """Returns the flows of the l3fwd that a router is compared with, or None if there is no such comparison."""
+    is_plain = setting.traffic is traffic.REFERENCE or setting.traffic.to_everybody
+    return setting.messages if is_plain and setting.workers == 1 and setting.agents <= traffic.MANY_AGENTS else None
+
+
+def l3fwd_flows(options):
+    """Returns the number of flows of each l3fwd to measure."""
+    if options.no_l3fwd or not l3fwd.has_sources(options.l3fwd_sources):
+        return []
+    return sorted({flows for flows in map(flows_of, settings_of(options)) if flows})
 
 
 def cpus():
@@ -258,7 +278,7 @@ class Bench:
         finally:
             control.kill()  # the dataplane forwards without it
             control.wait()
-        program.reference = reference
+        program.reference, program.flows = reference, flows_of(setting)
         program.facts = facts | {"routes": "image" if self.uses_image(agents) else "table"}
         if general is not None:
             program.facts["general_percent"] = round(100 * general, 1)
@@ -325,7 +345,23 @@ class Bench:
         drops = {drop["reason"]: drop["count"] for drop in before["drops"]} if before else {}
         return fail(f"the router did not forward all messages within {patience} s; dropped: {drops}\n{log}")
 
-    # ---- The reference.
+    # ---- The references.
+
+    def start_l3fwd(self):
+        if not self.options.no_l3fwd and not l3fwd.has_sources(self.options.l3fwd_sources):
+            say("l3fwd is not measured; 'scripts/install-deps bench' installs its sources, or use --l3fwd-sources")
+        wanted = l3fwd_flows(self.options)
+        if not wanted:
+            return
+        files = next(files for reference, files, _ in self.references if reference["frames"] == traffic.REFERENCE.name)
+        frame = captures.read(files[0])[0]
+        for variant in l3fwd.VARIANTS[:1] if self.options.smoke else l3fwd.VARIANTS:
+            say(f"building and starting l3fwd: bursts of {variant.burst}")
+            built = self.data / f"l3fwd-{variant.burst}"
+            l3fwd.build(self.options.l3fwd_sources, variant, built)
+            for flows in wanted:
+                self.programs.append(l3fwd.L3fwd(built, variant, frame, flows, cpus(), self.huge))
+                self.programs[-1].check_flows()
 
     def testpmd(self, mode, reference, files, facts):
         number = len(self.programs)
@@ -367,6 +403,7 @@ class Bench:
                 self.router(folder, label, setting)
         if self.options.instructions:
             return
+        self.start_l3fwd()
         if self.options.no_testpmd or shutil.which("dpdk-testpmd") is None or len(cpus()) < 2:
             say("no reference: dpdk-testpmd is left out, or it is missing, or there is only one CPU")
             return
@@ -384,6 +421,10 @@ class Bench:
     def find_program(self, **params):
         return next((program for program in self.programs if params.items() <= program.params.items()), None)
 
+    def fastest_l3fwd(self, flows):
+        return min((program for program in self.programs if flows and program.params.get("flows") == flows),
+                   key=lambda program: statistics.median(program.samples), default=None)
+
     def ratios(self, program):
         """Returns the ratios of a program's result to those of the programs that differ from it in one respect."""
         def like(**params):
@@ -393,6 +434,7 @@ class Bench:
         if "agents" in program.params:
             others = {"against_ipv4": like(traffic=traffic.REFERENCE.name, direction="", senders=self.options.senders),
                       "against_5tswap": self.find_program(mode="5tswap", **program.reference),
+                      "against_l3fwd": self.fastest_l3fwd(program.flows),
                       "against_other": like(version="other") if program.params["version"] == "this" else None}
         ratios = {name: round(ratio(program, other), 2) for name, other in others.items() if other}
         alone = like(workers=1)
@@ -438,6 +480,7 @@ def reserve_pages(options):
     mib = versions * sum(memory_for(setting) + 32 for setting in settings)
     references = {str(reference): reference for reference in map(reference_of, settings) if not options.no_testpmd}
     mib += sum(len(modes_for(reference)) * (testpmd_memory(reference) + 32) for reference in references.values())
+    mib += len(l3fwd.VARIANTS) * sum(l3fwd.memory_for(flows) + 32 for flows in l3fwd_flows(options))
     before = int(HUGE.read_text())
     missing = mib // 2 - int(FREE_HUGE.read_text())
     if missing > 0:
