@@ -27,6 +27,7 @@ import time
 
 import callgrind
 import captures
+import content_rules
 import l3fwd
 import traffic
 from programs import Program, fail, find, ratio, say
@@ -233,7 +234,8 @@ class Bench:
             captures.write(file, made)
             frames += made
         config.write_text(json.dumps(kind.routed(self.configuration(number, setting, files))
-                                     | kind.agents(listed, own)), encoding="utf-8")
+                                     | kind.agents(listed, own) | content_rules.configuration(kind.rules or 0)),
+                          encoding="utf-8")
         facts = {"frame_bytes": round(sum(map(len, frames)) / len(frames)),
                  "agents_touched": captures.touched(frames, agents, min(traffic.CAPABILITIES, agents))}
         return config, neighbors, files, facts
@@ -241,8 +243,8 @@ class Bench:
     def router(self, folder, label, setting):
         kind, agents, guard, workers, senders, _ = setting
         number = len(self.programs)
-        params = {"traffic": kind.name, "direction": kind.trunk, "guard": guard, "agents": agents,
-                  "senders": senders, "workers": workers, "version": label}
+        params = {"traffic": kind.name, "direction": kind.trunk, "rules": "" if kind.rules is None else kind.rules,
+                  "guard": guard, "agents": agents, "senders": senders, "workers": workers, "version": label}
         own = self.data / "-".join(str(value) for value in params.values() if value != "")
         shutil.rmtree(own, ignore_errors=True)
         own.mkdir()
@@ -270,11 +272,23 @@ class Bench:
             control = subprocess.Popen([*enter, find("sluice-controlplane", folder, self.options.programs), "--config",
                                         str(config)], stdin=subprocess.DEVNULL, stdout=log, stderr=log)
         sluice = find("sluice", folder, self.options.programs)
+
+        def ask(*words):
+            done = subprocess.run([*enter, sluice, *words, "--config", config, "--json"], capture_output=True,
+                                  text=True, check=False)
+            return json.loads(done.stdout) if done.returncode == 0 else None
+
         try:
             if counter:
                 self.reload_when_ready(program, enter, [sluice, "--config", config], neighbors,
                                        lambda: config.write_text(json.dumps(whole), encoding="utf-8"))
-            general = self.prepare(enter, sluice, config, neighbors, agents, CACHE_REST if counter else 0)
+            general = self.prepare(enter, ask, neighbors, agents, CACHE_REST if counter else 0)
+            if kind.rules:
+                program.wait_until("the compilation of its rules",
+                                   lambda: "event=rules_loaded" in program.log.read_text(errors="replace"), 600)
+                program.wait_until("a match of exactly the expected rules",
+                                   lambda: content_rules.have_matched(ask("rule", "list"), kind.rules), 60)
+                general = self.prepare(enter, ask, neighbors, agents, 0)  # Rules can change that share.
         finally:
             control.kill()  # the dataplane forwards without it
             control.wait()
@@ -308,15 +322,10 @@ class Bench:
         program.samples = [count.total for count in counts]
         program.facts["without_libraries"] = round(statistics.median(count.own for count in counts), 1)
 
-    def prepare(self, enter, sluice, config, neighbors, agents, enough):
+    def prepare(self, enter, ask, neighbors, agents, enough):
         """Waits until every message is forwarded, and more than `enough` have been. Returns the share of the general
         path in these, if known."""
         patience = 60 + agents // 50_000 + enough // 20_000
-
-        def ask(*words):
-            done = subprocess.run([*enter, sluice, *words, "--config", config, "--json"], capture_output=True,
-                                  text=True, check=False)
-            return json.loads(done.stdout) if done.returncode == 0 else None
 
         def lost(counters):
             return counters["held"] + sum(drop["count"] for drop in counters["drops"]
@@ -398,7 +407,8 @@ class Bench:
                 say(f"{workers} workers need as many CPUs; left out")
                 continue
             for label, folder in versions:
-                say(f"starting the router: {kind.trunk}{' ' if kind.trunk else ''}{kind.name}, {agents} agents, "
+                variant = kind.trunk or ("" if kind.rules is None else str(kind.rules))
+                say(f"starting the router: {variant}{' ' if variant else ''}{kind.name}, {agents} agents, "
                     f"source guard {guard}, {workers} workers {label}")
                 self.router(folder, label, setting)
         if self.options.instructions:
@@ -432,7 +442,9 @@ class Bench:
 
         others = {}
         if "agents" in program.params:
-            others = {"against_ipv4": like(traffic=traffic.REFERENCE.name, direction="", senders=self.options.senders),
+            others = {"against_ipv4": like(traffic=traffic.REFERENCE.name, direction="", rules="",
+                                           senders=self.options.senders),
+                      "against_no_rules": like(rules=0) if program.params["rules"] else None,
                       "against_5tswap": self.find_program(mode="5tswap", **program.reference),
                       "against_l3fwd": self.fastest_l3fwd(program.flows),
                       "against_other": like(version="other") if program.params["version"] == "this" else None}

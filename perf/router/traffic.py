@@ -7,6 +7,7 @@ import pathlib
 from typing import Any, TextIO
 
 import captures
+import content_rules
 
 IPV4 = ("10.1.0.1/16",), ("10.2.0.1/16",)
 IPV6 = ("fd00:1::1/64",), ("fd00:2::1/64",)
@@ -34,6 +35,7 @@ class Traffic:
     messages: tuple[str, ...] = ()  # options of 'sluice loadtest pcap'
     to_everybody: bool = False
     calls: bool = False
+    rules: int | None = None  # The tenant has this many content rules, and the messages have payloads.
 
     def senders(self, agents: int, wanted: int) -> int:
         return max(wanted, min(agents, MOST_OF_FLEET) // 2) if self.to_everybody else wanted
@@ -49,6 +51,8 @@ class Traffic:
         frames = captures.read(capture)
         if self.calls:
             return list(captures.calls(frames, captures.members(listed)))
+        if self.rules is not None:
+            return content_rules.with_payloads(frames, self.rules)
         return captures.shuffled(frames) if self.to_everybody else frames
 
     def compared_with(self) -> str:
@@ -138,6 +142,8 @@ KINDS = (
             to_everybody=True),
     Traffic("calls", "the datagrams of calls by name and to capabilities, and heartbeats", capabilities=True,
             calls=True, messages=("--type", "library")),
+    *(Traffic("rules", f"rules={count}: {content_rules.PAYLOAD_BYTES} bytes of payload, and {count} content rules",
+              rules=count) for count in (0, 100, 1000)),
 )
 
 
