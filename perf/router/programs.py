@@ -30,20 +30,13 @@ def find(name: str, *folders: pathlib.Path) -> str:
     fail(f"there is no {name} in {folders[0]}")
 
 
-class Program:
-    """A DPDK program that is stopped (SIGSTOP) except while it is measured."""
+class Process:
+    """A process in the background, whose output goes to a log."""
 
-    def __init__(self, name: str, params: dict[str, Any], command: list[str], prefix: str, ports: Sequence[int],
-                 log: pathlib.Path) -> None:
-        self.name, self.params, self.prefix, self.ports = name, params, prefix, ports
-        self.samples: list[float] = []
-        self.facts: dict[str, object] = {}  # more params of the result
-        self.reference: dict[str, object] = {}  # the params of the dpdk-testpmd that it is compared with
-        self.flows: int | None = None  # those of the l3fwd that it is compared with
-        self.log = log
+    def __init__(self, name: str, command: list[str], log: pathlib.Path) -> None:
+        self.name, self.log = name, log
         with open(log, "w", encoding="utf-8") as out:
             self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=out)
-        self.link = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
 
     def wait_until(self, what: str, ready: Callable[[], bool], seconds: float) -> None:
         end = time.monotonic() + seconds
@@ -52,6 +45,25 @@ class Program:
                 text = self.log.read_text(encoding="utf-8", errors="replace")[-3000:]
                 fail(f"{self.name}: {what} did not come about\n{text}")
             time.sleep(0.05)
+
+    def stop(self) -> None:
+        self.process.send_signal(signal.SIGCONT)
+        self.process.kill()
+        self.process.wait()
+
+
+class Program(Process):
+    """A DPDK program that is stopped (SIGSTOP) except while it is measured."""
+
+    def __init__(self, name: str, params: dict[str, Any], command: list[str], prefix: str, ports: Sequence[int],
+                 log: pathlib.Path) -> None:
+        super().__init__(name, command, log)
+        self.params, self.prefix, self.ports = params, prefix, ports
+        self.samples: list[float] = []
+        self.facts: dict[str, object] = {}  # more params of the result
+        self.reference: dict[str, object] = {}  # the params of the dpdk-testpmd that it is compared with
+        self.flows: int | None = None  # those of the l3fwd that it is compared with
+        self.link = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
 
     def connect(self) -> None:
         path = f"/var/run/dpdk/{self.prefix}/dpdk_telemetry.v2"
@@ -101,11 +113,6 @@ class Program:
             fail(f"{self.name} {self.params}: of {received} messages only {sent} were forwarded")
         self.samples.append(cpu * tsc_ghz / sent)
         return f"{self.samples[-1]:6.1f} cycles, {100 * cpu / wall:3.0f} % of a core"
-
-    def stop(self) -> None:
-        self.process.send_signal(signal.SIGCONT)
-        self.process.kill()
-        self.process.wait()
 
 
 def ratio(one: Program, other: Program) -> float:

@@ -9,6 +9,8 @@ Needs root; runs in namespaces of its own. Prints one JSON object per result, fo
 
 With --traffic, each kind is measured in each setting of --agents, --guard and --workers. Without it, only ipv4 is; the
 others get the fewest agents (if these are at most a million), the fewest workers, and source guard if it is listed.
+
+Afterwards, --paths compares AF_PACKET and AF_XDP ports with Linux forwarding and a UDP relay, between two veth pairs.
 """
 import argparse
 import collections
@@ -30,6 +32,7 @@ import captures
 import content_rules
 import l3fwd
 import traffic
+import veth_paths
 from programs import Program, fail, find, ratio, say
 
 WORK = pathlib.Path("/run/bench")
@@ -58,6 +61,8 @@ def options_of(words):
                         help="the same of another version, measured in turn with this one; if it has only "
                              "sluice-dataplane, the other two are those of --programs")
     parser.add_argument("--traffic", help="kinds of traffic, such as vlan,ipv6; ipv4 is always measured; default: all")
+    parser.add_argument("--paths", help=f"paths between veth pairs: {', '.join(veth_paths.PATHS)}, all or none; "
+                                        "default: all, but none with --traffic or --instructions")
     parser.add_argument("--agents", type=numbers, help="default: 100000, and without --traffic also 10000000")
     parser.add_argument("--guard", help="source guard: off, on; default: on, and without --traffic also off")
     parser.add_argument("--workers", type=numbers, help="default: 1, and without --traffic also 2")
@@ -88,7 +93,7 @@ def options_of(words):
     few = options.traffic is not None or options.instructions
     usual = {"agents": [100_000] if few else [100_000, 10_000_000], "guard": "on" if few else "off,on",
              "workers": [1] if few else [1, 2], "runs": 1 if options.instructions else 15,
-             "seconds": 1 if options.instructions else 0.2}
+             "seconds": 1 if options.instructions else 0.2, "paths": "none" if few else "all"}
     vars(options).update({key: value for key, value in usual.items() if getattr(options, key) is None})
     if not set(options.guard.split(",")) <= {"on", "off"}:
         parser.error("--guard: must be on, off, or both with a comma")
@@ -98,6 +103,9 @@ def options_of(words):
         options.kinds = traffic.KINDS if options.traffic is None else traffic.kinds_named(options.traffic)
     except ValueError as error:
         parser.error(f"--traffic: {error}")
+    options.paths = {"all": veth_paths.PATHS, "none": ()}.get(options.paths, options.paths.split(","))
+    if not set(options.paths) <= set(veth_paths.PATHS):
+        parser.error(f"--paths: must be all, none, or some of {','.join(veth_paths.PATHS)}")
     if options.l3fwd_sources and not l3fwd.has_sources(options.l3fwd_sources):
         parser.error(f"--l3fwd-sources: {options.l3fwd_sources} does not contain the sources of l3fwd")
     options.l3fwd_sources = options.l3fwd_sources or l3fwd.SOURCES
@@ -535,6 +543,8 @@ def main():
         finally:
             bench.stop()
         bench.report()
+    if options.paths:
+        veth_paths.measure(options.paths, options.programs, cpus()[-1], WORK, options.runs, options.seconds)
     return 0
 
 
