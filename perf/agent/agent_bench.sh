@@ -34,16 +34,17 @@
 #   nats-local     nats-server, over the loopback interface
 #
 # sealed and sealed-local are agents of a tenant that requires sealing. grpc-tls and nats-tls have mutual TLS.
+# sealed-gateway is an asker in Python, which reaches the servers of sealed through a gateway on the router's host.
 #
 # The router's worker has the last core for itself, as on a real router. The other systems have all cores.
 runs=9 seconds='' link='' mtu='' offloads='' only=. list=no peers='' asker_library='' server_library=''
-default_links=tuned,veth,0,2,20,20:0.5
+default_links=tuned,veth,0,2,20,20:0.5 warm_up_s=20
 here=$(dirname "$0")
 refuse() { echo "$1; see --help" >&2 && exit 2; }
 read_options() {
   while [ $# -gt 0 ]; do
     case $1 in
-      --smoke) runs=2 seconds=0.05 default_links=tuned,2:0.1 ;;
+      --smoke) runs=2 seconds=0.05 default_links=tuned,2:0.1 warm_up_s=0 ;;
       --runs) runs=$2 && shift ;;
       --seconds) seconds=$2 && shift ;;
       --link) link=$2 && shift ;;
@@ -118,6 +119,7 @@ install_programs
 drop_rows_without_programs
 connect_hosts
 start_bench_router
+! uses_gateway || start_bench_gateway
 # shellcheck disable=SC2086  # a row is several words
 for row in "${rows[@]}"; do serve_row $row; done
 for name in "${starting[@]}"; do wait_for logged "$name" '^ready$'; done

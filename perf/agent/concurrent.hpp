@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "perf/agent/background.hpp"
+#include "perf/agent/costs.hpp"
 #include "perf/agent/peer.hpp"
 
 namespace sluice::perf {
@@ -86,11 +87,13 @@ void measure_incast(const Workload& workload) {
   print_figure("failed", static_cast<double>(uploads.finish()), "calls");
 }
 
-// As ask(), with the kinds of this file in addition.
+// As ask(), with the kinds of this file and of costs.hpp in addition.
 template <class Client>
 void ask_concurrently(const Workload& workload) {
   if (workload.kind == "latency") return measure_latency<Client>(workload);
   if (workload.kind == "incast") return measure_incast<Client>(workload);
+  if constexpr (requires { &Client::records; })
+    if (workload.kind == "records") return measure_records<Client>(workload);
   ask<Client>(workload);
 }
 

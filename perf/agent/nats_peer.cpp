@@ -1,10 +1,12 @@
 // NATS with its own C library. WHERE is the server's URL. Messages are not acknowledged: the reply
-// to a final request shows that the subscriber has received all of them. With the variable TLS,
-// the client shows and demands the certificate in TLS.crt.
+// to a final request shows that the subscriber has received all of them. For records, that reply
+// contains their number. With the variable TLS, the client shows and demands the certificate in
+// TLS.crt.
 #include <nats/nats.h>
 #include <unistd.h>
 
 #include <cstddef>
+#include <deque>
 #include <memory>
 #include <string>
 
@@ -77,9 +79,10 @@ class Connection {
 
   void serve() {
     const auto topics = sluice::perf::topics();
-    if (topics.empty()) subscribe(kSubject);
+    if (topics.empty()) subscribe(kSubject, answer, nullptr);
+    std::deque<std::uint64_t> counts;
     for (const std::string& topic : topics)
-      subscribe(kTopics + topic);
+      subscribe(kTopics + topic, count_record, &counts.emplace_back());
     check(natsConnection_Flush(connection_));
     sluice::perf::report_ready();
     for (;;)
@@ -93,7 +96,7 @@ class Connection {
       send_batch(subject.c_str(), payload, count);
       check(natsConnection_FlushTimeout(connection_, sluice::perf::kTimeoutMs));
       for (std::uint64_t i = 0; i < subscribers; ++i)
-        await_reply();
+        await_count(count);
     });
   }
 
@@ -117,9 +120,17 @@ class Connection {
     natsMsg_Destroy(reply);
   }
 
-  void subscribe(const std::string& subject) {
+  void await_count(std::uint64_t count) {
+    natsMsg* reply = nullptr;
+    check(natsSubscription_NextMsg(&reply, replies_, sluice::perf::kTimeoutMs));
+    const bool is_complete = natsMsg_GetData(reply) == std::to_string(count);
+    natsMsg_Destroy(reply);
+    if (!is_complete) throw std::runtime_error("a subscriber has missed a record");
+  }
+
+  void subscribe(const std::string& subject, natsMsgHandler handler, void* state) {
     natsSubscription* subscription = nullptr;
-    check(natsConnection_Subscribe(&subscription, connection_, subject.c_str(), answer, nullptr));
+    check(natsConnection_Subscribe(&subscription, connection_, subject.c_str(), handler, state));
     check(natsSubscription_SetPendingLimits(subscription, -1, -1));
   }
 
@@ -128,6 +139,19 @@ class Connection {
       const std::string_view data(natsMsg_GetData(message), natsMsg_GetDataLength(message));
       natsConnection_Publish(connection, natsMsg_GetReply(message), data.data(),
                              static_cast<int>(sluice::perf::reply_bytes(data)));
+    }
+    natsMsg_Destroy(message);
+  }
+
+  // Answers a request with the number of records since the previous request.
+  static void count_record(natsConnection* connection, natsSubscription*, natsMsg* message,
+                           void* state) {
+    std::uint64_t& count = *static_cast<std::uint64_t*>(state);
+    if (const char* reply = natsMsg_GetReply(message)) {
+      natsConnection_PublishString(connection, reply, std::to_string(count).c_str());
+      count = 0;
+    } else {
+      ++count;
     }
     natsMsg_Destroy(message);
   }

@@ -54,6 +54,7 @@ ports:
   - {name: p1, device: "net_af_packet1,iface=port1", addresses: [10.77.1.1/24], $1}
   - {name: p2, device: "net_af_packet2,iface=port2", addresses: [10.77.2.1/24], $1}
   - {name: local, device: local, mtu: 9000, addresses: [169.254.1.1/24]}
+$(! uses_gateway || echo '  - {name: gateway, device: local, gateway: true, addresses: [169.254.2.1/29]}')
 $tenants
   - {id: 3, name: sealed, token-key: 0123456789abcdef0123456789abcdef, $2}
 YAML
@@ -70,4 +71,13 @@ $(ports_and_tenants "mtu: $mtu" 'seal: required')
 YAML
   fi
   start_router r
+}
+
+# The asker reaches the gateway through its cable to Linux, with TLS.
+start_bench_gateway() {
+  cat >"$work/gateway.yaml" <<YAML
+gateway: {listen: "$gateway_address", router: /run/r/local/gateway, certificate: tls.crt, key: tls.key}
+YAML
+  start gateway "${beside_worker[@]}" "$(program sluice-gateway)" --config "$work/gateway.yaml"
+  wait_for curl -fsS -m 60 --noproxy '*' --cacert "$work/tls.crt" "https://$gateway_address/healthz"
 }

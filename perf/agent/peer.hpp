@@ -123,8 +123,6 @@ std::uint64_t count(Client& client, std::string_view what, const std::string& pa
     if (what == "64") return client.at_once(payload, until);
   if constexpr (requires { client.parts(payload, until); })
     if (what == "parts") return client.parts(std::string(payload.size(), kInParts), until);
-  if constexpr (requires { client.records(payload, until); })
-    if (what == "records") return client.records(payload, until);
   if constexpr (requires { client.values(payload, until); })
     if (what == "values") return client.values(payload, until);
   if (what != "requests") throw std::runtime_error("this system has no such kind");
@@ -143,7 +141,7 @@ void ask(const Workload& workload) {
   const std::string payload(bytes, 'x');
   const auto length = std::chrono::duration_cast<Clock::duration>(time);
   // The first round sets up connections, memory and windows.
-  if (what != "records" && what != "values") (void)client.request(payload);
+  if (what != "values") (void)client.request(payload);
   (void)count(client, what, payload, Clock::now() + length);
   const auto begin = Clock::now();
   const auto arrived = static_cast<double>(count(client, what, payload, begin + length));

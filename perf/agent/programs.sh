@@ -3,6 +3,7 @@
 
 bin=/run/programs # An ordinary user may have no access to the build directory.
 tcp_sink=10.78.2.2:7703
+gateway_address=10.78.1.1:8443
 starting=() # the servers that will log "ready"
 beside_worker=()
 [ "$core" = 0 ] || beside_worker=(taskset -c "0-$((core - 1))")
@@ -12,6 +13,7 @@ if [ "$link" != tuned ]; then
   as_user=(setpriv --reuid nobody --regid nogroup --clear-groups --no-new-privs env "LD_PRELOAD=$bin/socket_limits.so")
 fi
 give_to_user() { [ "$link" = tuned ] || chown nobody "$@"; }
+uses_gateway() { [[ ${rows[*]} = *-gateway* ]]; }
 
 install_programs() {
   local from=${peers:-$build}/perf/agent library=include/sdk/core/libsluice-agent.so.0
@@ -19,8 +21,10 @@ install_programs() {
   install -D -t $bin "$from"/{*_peer,link_emulator,socket_limits.so}
   install -D -t $bin/lib1 "${asker_library:-$build}/$library"
   install -D -t $bin/lib2 "${server_library:-$build}/$library"
+  ! uses_gateway || cp -r "$here/gateway_peer.py" "$source_root/include/sdk/python/sluice" $bin
   openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -noenc -subj /CN=bench \
-    -addext subjectAltName=IP:10.78.2.2,DNS:bench -keyout "$work/tls.key" -out "$work/tls.crt" 2>/dev/null
+    -addext "subjectAltName=IP:10.78.2.2,IP:${gateway_address%:*},DNS:bench" -keyout "$work/tls.key" \
+    -out "$work/tls.crt" 2>/dev/null
   give_to_user "$work" "$work"/tls.*
 }
 
@@ -32,6 +36,10 @@ drop_rows_without_programs() {
     note "$name is not measured; 'scripts/install-deps bench' installs it"
     mapfile -t rows < <(printf '%s\n' "${rows[@]}" | sed "/^$name/d")
   done
+  if uses_gateway && ! program sluice-gateway >/dev/null; then
+    note "the gateway is not measured; build the target dataplane/gateway/sluice-gateway"
+    mapfile -t rows < <(printf '%s\n' "${rows[@]}" | sed '/^sealed-gateway/d')
+  fi
 }
 
 # write_agent SYSTEM INSTANCE ROUTER FILE: a program can open many agents with the file of an instance "unnamed...".
@@ -53,6 +61,11 @@ locate() {
   at=h$3 peer=("$bin/${1%-*}_peer")
   [[ $1 != *-local ]] || at=- router=/run/r/local/local
   case $1 in
+    sealed-gateway)
+      peer=("${beside_worker[@]}" env no_proxy='*' "SSL_CERT_FILE=$work/tls.crt" "$bin/gateway_peer.py")
+      where=$work/$1-$2.agent
+      [ -e "$where" ] || write_agent "$1" "$2" "wss://$gateway_address" "$where" >/dev/null
+      ;;
     sluice* | sealed*)
       peer=("${beside_worker[@]}" env "LD_LIBRARY_PATH=$bin/lib$3" "$bin/sluice_peer") where=$work/$1-$2.agent
       [ -e "$where" ] || write_agent "$1" "$2" "$router" "$where" >/dev/null
@@ -113,6 +126,7 @@ serve() {
 # serve_row ROW...: starts the servers that the row needs.
 serve_row() {
   local n topics busy=0
+  set -- "${1%-gateway}" "${@:2}"
   read_row "$@"
   [[ ! $* =~ busy=([0-9]+) ]] || busy=${BASH_REMATCH[1]}
   if [ "$2" = incast ] && ! alive tcp-sink; then
@@ -137,7 +151,19 @@ serve_row() {
   esac
 }
 
-# run_client ROW...: prints the number per second, or lines of "VALUE UNIT NAME".
+# select_costs SYSTEM: adds the $variables of costs.hpp. The link emulator would do a part of the programs' work in the
+# kernel, and a veth does not count the headers of the packets that it carries as one.
+select_costs() {
+  local n pids=${pid_of[$1]:-${pid_of[r-dp]}}
+  if [[ $link = [0-9]* ]]; then
+    case $1 in sluice | sealed) variables+=(CABLE=wire1) ;; *) variables+=(CABLE=eth1) ;; esac
+  else
+    for ((n = 1; n <= receivers; n++)); do pids+=" ${pid_of[$1-subscriber$n]}"; done
+    variables+=("CPU_PIDS=$pids")
+  fi
+}
+
+# run_client ROW...: prints the number per second, lines of "VALUE UNIT NAME", or both.
 run_client() {
   local system=${1%-python} instance=asker
   read_row "$@"
@@ -145,6 +171,7 @@ run_client() {
   [[ $target != @* ]] || SERVER=$target
   case $2 in
     latency | incast) instance=unnamed-asker ;;
+    records) select_costs "$1" ;;
     tokens) instance=unnamed-model-asker SERVER=bench/agent/$system/model ;;
     suspended) variables+=("SERVER=bench/agent/$system/suspended" "RECEIVER_PID=${pid_of[$1-suspended]}") ;;
   esac

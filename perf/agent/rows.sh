@@ -45,6 +45,11 @@ add_user_rows() {
   for system in sealed grpc-tls nats-tls; do add_request_rows $system; done
   add_request_rows sealed @eight 8
   for option in "${call_options[@]}"; do add_request_rows sealed @eight 8 "$option"; done
+  add_row sealed-gateway requests 1000 @eight 8
+  # The long warm-up is limited to the links with a delay and without loss. A smoke run only waits for the first run.
+  if [[ $link != veth && $link != 0 && ($link != *:* || $warm_up_s = 0) ]]; then
+    add_row sealed requests 1000 @eight 8 "warm_up_s=$warm_up_s"
+  fi
   add_row sealed 64 1000 @one 1
   if [[ $link = veth || $link = 0 ]]; then
     add_row sluice 64 1000
@@ -68,6 +73,8 @@ add_user_rows() {
     add_row $system messages 1000
     add_row $system records 1000 subscribers 1
   done
+  for system in sealed nats-tls; do add_row $system records 1000 subscribers 8; done
+  [ "$link" = veth ] || add_row sealed-gateway records 1000 subscribers 8
   add_row sealed backlog 1000 @three 3 work_ms=100
   add_row sealed backlog 1000 @forty 40 work_ms=100 busy=37
   # With loss, the queued messages would take more than a minute to arrive.

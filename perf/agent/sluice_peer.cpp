@@ -2,6 +2,7 @@
 // or capability that answers, and OFFER a capability that a server offers. CALL_FLAGS is added to
 // the flags of each call. README.md describes the rows' settings, such as WORK_MS.
 #include <algorithm>
+#include <array>
 #include <csignal>
 #include <cstddef>
 #include <cstdlib>
@@ -10,6 +11,7 @@
 #include <memory>
 #include <string>
 #include <thread>
+#include <utility>
 #include <vector>
 
 #include "perf/agent/concurrent.hpp"
@@ -86,6 +88,18 @@ class Agent {
     const std::size_t size = event.message->size;
     sluice_free(event.message);
     return size;
+  }
+
+  // Sends a request to a capability, and returns whether the replica of the previous one has
+  // answered it. The replicas take turns, so that happens only within a run.
+  bool request_reuses_replica(const std::string& payload) {
+    sluice_message* reply = nullptr;
+    sluice_request(agent_, server_, payload.data(), payload.size(), kTimeoutMs, &reply, &error_);
+    check(reply != nullptr);
+    const std::unique_ptr<sluice_message, void (*)(sluice_message*)> owner(reply, sluice_free);
+    if (reply->size != payload.size()) throw std::runtime_error("a wrong reply");
+    const auto replica = std::to_array(reply->from);
+    return std::exchange(replica_, replica) == replica;
   }
 
   // Each message is acknowledged. They are sent in batches, as the library of NATS does it by
@@ -319,6 +333,7 @@ class Agent {
   std::chrono::milliseconds work_{number("WORK_MS")};
   sluice_agent* agent_ = nullptr;
   std::uint64_t value_ = 0;
+  std::array<std::uint8_t, 16> replica_{};
   sluice_error error_{};
 };
 
@@ -327,6 +342,27 @@ void measure_backlog(const Workload& workload) {
   const std::string payload(workload.bytes, 'x');
   (void)agent.work_off(payload, workload.time);
   print_figure("requests", agent.work_off(payload, 4 * workload.time), "requests/s");
+}
+
+// The warm-up lasts for WARM_UP_S, and beyond that until the first run has begun.
+void measure_after_warm_up(const Workload& workload) {
+  Agent agent(workload.where);
+  const std::string payload(workload.bytes, 'x');
+  const auto warm = Clock::now() + std::chrono::seconds(number("WARM_UP_S"));
+  for (bool has_runs = false; !has_runs || Clock::now() < warm;) {
+    has_runs |= agent.request_reuses_replica(payload);
+    if (Clock::now() > warm + std::chrono::milliseconds(kTimeoutMs))
+      throw std::runtime_error("no run has begun");
+  }
+  double replies = 0;
+  double reused = 0;
+  const auto begin = Clock::now();
+  do {
+    if (agent.request_reuses_replica(payload)) ++reused;
+    ++replies;
+  } while (Clock::now() < begin + workload.time);
+  std::printf("%.6g\n", replies / Seconds(Clock::now() - begin).count());
+  print_figure("reused", 100 * reused / replies, "%");
 }
 
 double peak_memory_mib(const std::string& process) {
@@ -358,6 +394,7 @@ void measure_suspended(const Workload& workload) {
 void measure(const Workload& workload) {
   if (workload.kind == "backlog") return measure_backlog(workload);
   if (workload.kind == "suspended") return measure_suspended(workload);
+  if (std::getenv("WARM_UP_S") != nullptr) return measure_after_warm_up(workload);
   if (workload.kind == "tokens") return sluice::perf::measure_tokens<Agent>(workload);
   sluice::perf::ask_concurrently<Agent>(workload);
 }
