@@ -22,6 +22,21 @@
 namespace sluice::agentlib {
 namespace {
 
+// SLUICE_COMPRESS_ENCRYPTED has no field of its own, because a program that does not clear the
+// struct could then enable it by accident. Its value is far above any useful threshold.
+Status set_compression(Identity& identity, std::uint32_t option) {
+  if (const std::uint32_t threshold = option - SLUICE_COMPRESS_ENCRYPTED;
+      threshold <= SLUICE_MAX_MESSAGE_BYTES) {
+    identity.compress_encrypted = true;
+    option = threshold;
+  }
+  if (option != 0) identity.compress = option;
+  if (identity.compress != 0 || !identity.compress_encrypted) return {};
+  return fail(ErrorCode::kInvalidArgument,
+              "'compress-encrypted' needs a threshold; set 'compress' to a number of bytes, such "
+              "as 4096");
+}
+
 Result<Identity> identity_of(const sluice_options& options) {
   Identity identity;
   if (options.file != nullptr) {
@@ -41,7 +56,8 @@ Result<Identity> identity_of(const sluice_options& options) {
     return fail(ErrorCode::kInvalidArgument, "the tenant must be a number from 1 to 65535");
   }
   if (options.tenant != 0) identity.tenant = static_cast<std::uint16_t>(options.tenant);
-  if (options.compress != 0) identity.compress = options.compress;
+  if (auto ok = set_compression(identity, options.compress); !ok)
+    return std::unexpected(ok.error());
   if (auto ok = check_identity(identity); !ok) return std::unexpected(ok.error());
   return identity;
 }

@@ -14,9 +14,10 @@ namespace sluice::agentlib::fleet {
 
 // One direction of a link.
 struct Link {
+  static constexpr std::size_t kHeaderBytes = 66;  // UDP, IPv4, and Ethernet with its gaps
+
   // Calls `arrive` when a packet with this much UDP payload has crossed the link, if it does.
   void carry(Agenda& agenda, std::size_t bytes, std::function<void()> arrive) {
-    constexpr std::size_t kHeaderBytes = 66;  // UDP, IPv4, and Ethernet with its gaps
     const double ns_per_byte = 8000 / mbit;
     const std::uint64_t wait_ns = free_ns - std::min(free_ns, agenda.now_ns());
     ++packets;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "sdk/core/engine/common/compression.hpp"
 #include "sluice/base/names.hpp"
 
 namespace sluice::agentlib::fleet {
@@ -59,10 +60,10 @@ Station::Station(Testbed& testbed, EngineOptions options)
       driver_(identity_of(testbed, name_), completed(std::move(options), id_), std::nullopt,
               *this) {}
 
-std::uint64_t Station::submit(const Station& to, std::size_t bytes, std::uint64_t timeout_s,
+std::uint64_t Station::submit(const Station& to, Payload payload, std::uint64_t timeout_s,
                               CallOptions options) {
   options.to = {.id = to.id()};
-  options.payload = payload_of(bytes, now_ns());
+  options.payload = std::move(payload);
   if (timeout_s != 0) options.deadline_ns = now_ns() + (timeout_s * kNsPerSecond);
   ++open_calls;
   const std::uint64_t call = driver_.submit(std::move(options), now_ns());
@@ -72,17 +73,22 @@ std::uint64_t Station::submit(const Station& to, std::size_t bytes, std::uint64_
 }
 
 std::uint64_t Station::send_message(const Station& to, std::size_t bytes, std::uint64_t timeout_s) {
-  return submit(to, bytes, timeout_s, {});
+  return submit(to, payload_of(bytes, now_ns()), timeout_s, {});
 }
 
 std::uint64_t Station::request(const Station& to, std::uint64_t timeout_s) {
-  return submit(to, 10, timeout_s, {.flags = SLUICE_ANSWER_WANTED});
+  return submit(to, payload_of(10, now_ns()), timeout_s, {.flags = SLUICE_ANSWER_WANTED});
+}
+
+std::uint64_t Station::send_compressible(const Station& to, std::string_view text) {
+  const Bytes bytes = std::as_bytes(std::span(text));
+  return submit(to, Payload::copy(bytes), 60, {.compressed = compress(bytes).value()});
 }
 
 Station::Stream& Station::open_stream(const Station& to) {
   Stream& stream = streams_.emplace_back();
-  stream.call =
-      submit(to, 10, 0, {.flags = SLUICE_ANSWER_WANTED | SLUICE_PART, .events = &stream.chunks});
+  stream.call = submit(to, payload_of(10, now_ns()), 0,
+                       {.flags = SLUICE_ANSWER_WANTED | SLUICE_PART, .events = &stream.chunks});
   return stream;
 }
 

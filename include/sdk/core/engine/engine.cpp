@@ -22,7 +22,7 @@ void Engine::submit_post(CallOptions&& options, std::uint64_t now_ns) {
 
 bool Engine::expands(const Id& agent) const noexcept {
   const Peer* peer = transport_.peers().find(agent);
-  return peer != nullptr && peer->expands();
+  return peer != nullptr && inputs_.options.may_compress_for(*peer);
 }
 
 bool Engine::finish(std::uint64_t now_ns) {

@@ -64,7 +64,7 @@ class Engine {
   bool may_compress_chunks(std::uint64_t call) const noexcept {
     return caller_.calls().may_compress_chunks(call);
   }
-  // Returns whether the agent is known to accept compressed payloads.
+  // Returns whether the agent is known to accept compressed payloads, and may get them.
   bool expands(const Id& agent) const noexcept;
   // Returns the default values for an unknown agent.
   ReceiverStatus receiver_status(const Id& agent) const {

@@ -35,9 +35,7 @@ std::uint32_t Core::forks() noexcept {
 Core::Core(Identity identity, RouterFinder finder, Links links, const EngineOptions& options,
            std::optional<Sealer> sealer)
     : id_(identity.id),
-      // The compressed length of a payload reveals something about its content, so encrypted
-      // payloads are not compressed.
-      compress_from_(sealer ? 0 : identity.compress),
+      compress_from_(options.compresses ? identity.compress : 0),
       finder_(std::move(finder)),
       links_(std::move(links)),
       driver_(std::move(identity), options, std::move(sealer), links_),
@@ -62,7 +60,10 @@ Result<std::shared_ptr<Core>> Core::open(Identity identity, CoreOptions options)
   engine.holds_cancelled_slots = true;
   engine.tenant = identity.tenant;
   engine.secret = SipKey::of(random_bytes<16>());
-  engine.compresses = identity.compress != 0 && identity.payload_keys.empty();
+  engine.compresses_encrypted = identity.compress_encrypted;
+  // The engine does not know that payload keys encrypt all of its messages.
+  engine.compresses =
+      identity.compress != 0 && (identity.payload_keys.empty() || identity.compress_encrypted);
   engine.datagram_bytes = links.datagram_bytes(router);
   std::optional<Sealer> sealer;
   if (!identity.payload_keys.empty()) {

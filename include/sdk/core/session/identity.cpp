@@ -163,6 +163,11 @@ Status set_identity(Identity& identity, std::string_view key, std::string_view v
     const bool ok = error == std::errc{} && end == value.data() + value.size();
     return ok ? Status{} : wrong("'compress' must be a number of bytes, such as 65536");
   }
+  if (key == "compress-encrypted") {
+    identity.compress_encrypted = value == "true";
+    const bool ok = value == "true" || value == "false";
+    return ok ? Status{} : wrong("'compress-encrypted' must be true or false");
+  }
   if (key == "rekey-s") {
     const auto [end, error] =
         std::from_chars(value.data(), value.data() + value.size(), identity.rekey_s);
@@ -172,7 +177,7 @@ Status set_identity(Identity& identity, std::string_view key, std::string_view v
   }
   return wrong("unknown key '" + std::string(key) +
                "'; the known keys are name, tenant, token, pass, routers, payload-keys, "
-               "compress and rekey-s");
+               "compress, compress-encrypted and rekey-s");
 }
 
 Result<std::vector<AgentLine>> read_agent_lines(const std::string& path) {

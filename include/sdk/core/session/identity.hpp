@@ -36,6 +36,7 @@ struct Identity {
   std::vector<std::string> warnings = {};  // about doubtful lines of its file
   std::string routers_file = {};           // that names the routers; empty: they are from elsewhere
   std::uint32_t rekey_s = 1800;            // after which a channel in use is renewed
+  bool compress_encrypted = false;         // `compress` also applies to encrypted messages
 };
 
 // A line of an agent's file. One with only a pass has the key "pass"; a comment has no key.
@@ -52,7 +53,7 @@ std::string value_of(const std::vector<AgentLine>& lines, std::string_view key);
 std::string pass_in(const std::vector<AgentLine>& lines);
 
 // Sets a value by the key that it has in the file: name, tenant, token, pass, routers,
-// payload-keys, compress or rekey-s. The value of token may be a pass.
+// payload-keys, compress, compress-encrypted or rekey-s. The value of token may be a pass.
 Status set_identity(Identity& identity, std::string_view key, std::string_view value);
 // Reads lines of "key: value". Errors and warnings name the line.
 Status read_identity(Identity& identity, const std::string& path);

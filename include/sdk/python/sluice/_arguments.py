@@ -57,6 +57,10 @@ def _checked_option(name: str, value: Any) -> Any:
         return int(min(number, _NUMBERS[name]))
     if name == "failback":
         return bool(value)
+    if name == "compress_encrypted":
+        if not isinstance(value, bool):  # The string "false" must not enable it.
+            raise TypeError(f"the option '{name}' must be True or False")
+        return value
     if name == "ssl":
         return value
     similar = ["routers"] if name in _MISTAKEN_FOR_ROUTERS else difflib.get_close_matches(name, [*_TEXTS, *_NUMBERS])

@@ -26,7 +26,7 @@ class Agent:
     registered: bool
     def __init__(self, file: _Path | None = ..., *, telemetry: object = ..., name: str | None = ...,
                  token: str | None = ..., pass_: str | None = ..., routers: _Path | Sequence[str] | None = ...,
-                 failback: bool | None = ...,
+                 failback: bool | None = ..., compress_encrypted: bool | None = ...,
                  ssl: SSLContext | None = ..., tenant: int | None = ..., compress: int | None = ...,
                  max_memory: int | None = ..., max_waiting: int | None = ..., accept_timeout_ms: float | None = ...,
                  open_timeout_ms: float | None = ..., close_timeout_ms: float | None = ...) -> None: ...

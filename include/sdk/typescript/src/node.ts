@@ -12,7 +12,7 @@ import {dial} from './websocket.js';
 
 export * from './index.js';
 
-const KEYS = ['name', 'tenant', 'token', 'pass', 'routers', 'payload-keys', 'compress'];
+const KEYS = ['name', 'tenant', 'token', 'pass', 'routers', 'payload-keys', 'compress', 'compress-encrypted'];
 const context = new AsyncLocalStorage<Call | undefined>();
 const exitActions = new Set<() => void>();
 const runExitActions = () => exitActions.forEach((action) => action());

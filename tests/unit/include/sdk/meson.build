@@ -28,7 +28,7 @@ toy_router = executable('toy-router', 'toy_router_main.cpp', link_with: toy_rout
 test('agent_library', executable('agent_library_test', 'library_batch_test.cpp', 'library_events_test.cpp',
   'library_parts_test.cpp', 'library_selectors_test.cpp', 'library_service_test.cpp', 'library_test.cpp',
   'library_testing_test.cpp', 'library_files_test.cpp', 'library_handlers_test.cpp', 'library_traces_test.cpp',
-  'library_callers_test.cpp', 'library_exit_test.cpp', 'library_metadata_test.cpp',
+  'library_callers_test.cpp', 'library_exit_test.cpp', 'library_metadata_test.cpp', 'library_compression_test.cpp',
   link_with: toy_router_lib, dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit')
 if get_option('agent-only') and not meson.is_cross_build()

@@ -18,6 +18,7 @@ import unittest
 import unittest.mock
 
 from python_service_test import SERVER, SOURCE, WithRouter, sluice
+from sluice import _native
 
 UNDER_GEVENT = """
 from gevent import monkey
@@ -84,6 +85,7 @@ class ArgumentTest(unittest.TestCase):
             self.assertRaisesRegex(TypeError, "mean 'routers'", kind, url="ws://a.invalid")
             self.assertRaisesRegex(TypeError, "keyword", kind, {"name": "a"})
             self.assertRaisesRegex(sluice.Error, "max_waiting", kind, max_waiting=-1)
+            self.assertRaisesRegex(TypeError, "True or False", kind, compress_encrypted="false")
         self.assertRaisesRegex(ValueError, "parallel", sluice.Agent().serve, print, parallel=0)
 
 
@@ -96,6 +98,16 @@ class AgentTest(WithRouter, unittest.IsolatedAsyncioTestCase):
         self.go_on.set()
         await self.asker.close()
         await self.server.close()
+
+    async def test_compress_encrypted_reaches_the_library_with_its_threshold(self):
+        with self.assertRaisesRegex(sluice.Error, "'compress-encrypted' needs a threshold"):
+            await self.agent("other", sluice.connect, compress_encrypted=True)
+        cases = [({"compress": 4096, "compress_encrypted": True}, _native.lib.SLUICE_COMPRESS_ENCRYPTED + 4096),
+                 ({"compress": 4096, "compress_encrypted": False}, 4096), ({"compress": 4096}, 4096)]
+        for options, field in cases:
+            with unittest.mock.patch.object(_native, "_call", wraps=_native._call) as call:
+                await (await self.agent("other", sluice.connect, **options)).close()
+            self.assertEqual(call.call_args_list[0].args[1].compress, field)
 
     async def occupy_a_thread(self):
         """Returns the stream of a request whose handler runs until `go_on` is set."""

@@ -85,6 +85,16 @@ class AgentTest(Case):
             logging.getLogger("asyncio").error("the end")
         self.assertEqual([line for line in logs.output if "Unclosed" in line], [])
 
+    async def test_the_options_for_compression_are_accepted_and_have_no_effect(self):
+        with tempfile.NamedTemporaryFile("w") as file:
+            print(f"{PASS}\ncompress: 4096\ncompress-encrypted: true", file=file, flush=True)
+            await self.open(file=file.name)
+        self.assertEqual(self.hello["pass"], PASS)
+        url, _ = await self.gateway()
+        with self.assertLogs("sluice", "WARNING") as logs:
+            await self.fails(sluice.connect(url, token="f" * 64, compress_encrypted=True), "invalid")
+        self.assertIn("'compress_encrypted' has no effect", logs.output[0])
+
     def test_agents_share_their_certificates_until_these_change(self):
         first = _connector._default_tls()
         self.assertIs(_connector._default_tls(), first)

@@ -6,6 +6,13 @@ import {connect} from 'sluice-agent';
 import {Kind} from './node_modules/sluice-agent/dist/frames.js';
 import {PASS, gateway, it, open, text} from './typescript_peer.mjs';
 
+it('a file may have the keys for compression, which a client ignores', async (t) => {
+  const file = `${mkdtempSync('agent-')}/web.agent`;
+  writeFileSync(file, `${PASS}\ncompress: 4096\ncompress-encrypted: true\n`);
+  const {hello} = await open(t, {file});
+  assert.equal(hello.pass, PASS);
+});
+
 it('the next gateway gets name, new pass, offers, and the calls that have waited', async (t) => {
   const second = await gateway(t);
   const file = `${mkdtempSync('agent-')}/web.agent`;

@@ -270,8 +270,8 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   message->option_bytes = static_cast<std::uint8_t>(call.option_bytes());
   message->is_recorded = call.has(SLUICE_TRACE);
   const Payload& compressed = call.options.compressed;
-  message->payload =
-      (peer.expands() && compressed.is_compressed() ? compressed : call.options.payload).view();
+  const bool compresses = compressed.is_compressed() && inputs_.options.may_compress_for(peer);
+  message->payload = (compresses ? compressed : call.options.payload).view();
   message->may_have_trailer = call.context != nullptr;
   message->source = &call;
   message->key = call.routing_key(peer.id());

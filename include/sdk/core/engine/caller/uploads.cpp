@@ -65,7 +65,8 @@ ReplyOutcome Calls::write(std::uint64_t id, Payload& payload, std::uint32_t flag
 // impossible with compressed ones.
 bool Calls::may_compress_chunks(std::uint64_t id) const noexcept {
   const Call* call = calls_.find(id);
-  return call != nullptr && call->upload && call->is<AwaitingReply>() && call->peer()->expands();
+  return call != nullptr && call->upload && call->is<AwaitingReply>() &&
+         inputs_.options.may_compress_for(*call->peer());
 }
 
 void Calls::send_chunks(Call& call, std::uint64_t now_ns) {

@@ -56,6 +56,8 @@ struct EngineOptions {
   SipKey secret{};             // random; for numbers that other agents must not guess
   // The program compresses payloads, so the engine asks peers whether they support that.
   bool compresses = false;
+  // Encrypted payloads may be compressed too, although their length then depends on their content.
+  bool compresses_encrypted = false;
   // How long a draining agent may take to finish its accepted messages.
   std::uint64_t close_timeout_ns = SLUICE_CLOSE_TIMEOUT_MS * kNsPerMs;
   // A cancelled request keeps its handler slot until the program reports the handler's end.
@@ -79,6 +81,11 @@ struct EngineOptions {
   bool warns = false;
   // If false, calls have no trace context, because readers of payload-keys expect no options.
   bool sends_options = true;
+
+  // Returns whether payloads to this Peer may be compressed.
+  bool may_compress_for(const auto& peer) const noexcept {
+    return peer.expands() || (compresses_encrypted && peer.supports(agent_feature::kCompression));
+  }
 };
 
 // What the Driver knows about the router through which the agent sends.

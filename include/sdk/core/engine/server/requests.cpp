@@ -21,7 +21,8 @@ bool Requests::is_awaited(std::uint64_t id) const noexcept {
 
 bool Requests::may_compress(std::uint64_t id) const noexcept {
   const Request* request = requests_.find(id);
-  return request != nullptr && request->peer != nullptr && request->peer->expands();
+  return request != nullptr && request->peer != nullptr &&
+         inputs_.options.may_compress_for(*request->peer);
 }
 
 void Requests::count_open(CallCounts& counts, std::uint64_t now_ns) const {
