@@ -111,6 +111,8 @@ def options_of(words):
     options.l3fwd_sources = options.l3fwd_sources or l3fwd.SOURCES
     if options.instructions:
         options.huge_pages, options.no_testpmd, options.no_l3fwd = "off", True, True
+        if options.traffic is None:  # Rules are compiled for the real CPU, whose features Valgrind may lack.
+            options.kinds = [kind for kind in options.kinds if kind.rules is None]
     return options
 
 
