@@ -28,6 +28,14 @@ wait_for is_whole
 # The flow to the first agent uses the first member, because all bytes of its addresses and ports XOR to an even number.
 listen_as h2 hot 10.77.2.1 --local 10.77.2.2:7700
 listen_as h2 quiet 10.77.2.1 --local 10.77.2.2:7701
+# The order is checked on the cables. A software switch reads them in turns, so it reorders a flow that moves while the
+# switch waits for the CPU.
+start_in sw cables tcpdump -Z root -B 16384 -s 256 -Q in -i any -w "$work/cables.pcap" udp dst port 7700
+wait_for logged cables 'listening on'
+sequence_numbers() {
+  tshark -r "$work/cables.pcap" -T fields -e udp.payload |
+    grep -E "^.{64}$(report flood .source | tr -d -)" | cut -c 25-32
+}
 set_transmitter 2 200
 start_stream h1 flood 10.77.1.1 hot --rate 1000
 check "the congested member is named" wait_for reports member_congested "member $(nic_address 2) is congested"
@@ -57,7 +65,11 @@ becomes "so are both members if they hang together" 3 resets
 check "the bond recovers" wait_for is_whole
 check "it answers" wait_for wait_handled h2 10.77.2.1
 stop hot
-is "the flow that moved was never reordered" "$(report hot '.duplicates + .reordered')" 0
+stop cables
+sequence_numbers >"$work/sequence" 2>"$work/out"
+check "the capture covers the flow" test "$(wc -l <"$work/sequence")" -ge "$(report hot .received)"
+check "the flow that moved was never reordered" sort --check --unique "$work/sequence"
+is "or duplicated" "$(report hot .duplicates)" 0
 check "every message is accounted for" wait_for accounted
 stop r-dp
 is "it stops cleanly" "$exit_status" 0
