@@ -97,7 +97,7 @@ std::vector<std::pair<std::string, std::string>> routes() {
 
 TEST_F(Metadata, EveryRouteCarriesBothHeadersAndLogsOnlyTheUser) {
   for (const auto& [path, body] : routes()) {
-    SCOPED_TRACE(path + ' ' + body);
+    SCOPED_TRACE(::testing::Message() << path << ' ' << body);
     Peer& peer = post(path, body, kBoth, desk_);
     EXPECT_EQ(delivered(), "request=private " + kAnn) << story_of(peer) << peer.received;
     peer.has_left = true;
@@ -114,7 +114,7 @@ TEST_F(Metadata, NoRouteLetsACallerNameAUserWithoutTheClaim) {
                                          token_with(R"({"sub":"bob"})")};
   for (const std::string& bearer : bearers) {
     for (const auto& [path, body] : routes()) {
-      SCOPED_TRACE(path + ' ' + body);
+      SCOPED_TRACE(::testing::Message() << path << ' ' << body);
       Peer& peer = post(path, body, kForAnn, bearer);
       EXPECT_EQ(story_of(peer), "403 denied");
       EXPECT_EQ(delivered(), "no call");

@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -41,7 +42,8 @@ class ContextFixture : public testing::Test, protected Net {
     EXPECT_TRUE(set_context(options, given, std::move(inherited)));
     return options;
   }
-  const Outcome& finish(const Outcome& outcome) {
+  const Outcome& finish(std::reference_wrapper<const Outcome> awaited) {
+    const Outcome& outcome = awaited;
     for (int i = 0; i < 100'000 && !outcome.has_ended; ++i)
       run(1);
     EXPECT_TRUE(outcome.has_ended);

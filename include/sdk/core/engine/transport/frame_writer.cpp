@@ -163,9 +163,10 @@ Bytes FrameWriter::fill_frame(Peer& peer, const Sender::Piece& fragment, Fragmen
   frame.set_offset(fragment.bytes.from);
   frame.set_message_bytes(message.size());
   frame.set_chunk_number(message.part);
-  if (message.source != nullptr)
+  if (message.source != nullptr) {
     message.source->complete_frame(frame, fragment.is_repeated, now_ns);
-  if (fragment.bytes.to > message.payload.size()) return copy_with_trailer(fragment);
+    if (fragment.bytes.to > message.payload.size()) return copy_with_trailer(fragment);
+  }
   return message.payload.bytes().subspan(fragment.bytes.from,
                                          fragment.bytes.to - fragment.bytes.from);
 }
