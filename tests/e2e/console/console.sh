@@ -36,6 +36,9 @@ check "the map has the ports and the routers" shows .map p1 core 'This routerr' 
 start_in h2 files "$sluice" answer mcp/files --file "$work/files.agent"
 call() { in_host h1 "$sluice" ask @mcp/files --file "$work/shop.agent" --data x "$@"; }
 wait_for call
+# The pages show the last minute, which a slow browser can outlast.
+keep_calling() { while [ ! -e "$work/enough" ]; do call --wait 1 && sleep 1; done; }
+start caller keep_calling
 wait_for gets e2e/test/files '.services[] | select(.recent.calls > 0).served_by[]' service list
 view ''
 check "the first page draws who calls it" shows .calls 'e2e/test/shop → mcp/files' 'e2e/test/files'
@@ -44,6 +47,8 @@ in_page 'document.querySelector(".calls .service").focus()' >/dev/null
 press '\n'
 check "the keyboard reaches its page, with members" shows '[aria-label=Replicas] tr' "$(agent files)" 'at s' '100 %'
 check "and callers" shows '[aria-label=Callers] tr' e2e/test/shop
+touch "$work/enough"
+reap caller
 
 check "a panel does not repeat the socket" shows 'footer .command[data-copy*="--socket"]' 'sluice service show'
 in_page 'window.honest = fetch;
