@@ -10,10 +10,8 @@ from ledger_bystanders import PLACES, router_of
 
 CLEARS_S = 10  # A problem of a router clears within this time.
 SERVICE_CLEARS_S = 80  # A service's problem clears when its last minute is good, and reports take a while.
-LEAST_FAILURES = 5  # Fewer failed calls are never a problem.
 
-AGENTS = "e2e/test/ledger"  # The service that calls by name belong to.
-DIRECT, CLIENTS = {"a", "b", "c"}, {"python", "node"}
+CLIENTS = {"python", "node"}
 UNNAMED, MISNAMED = "the degraded part was not named", "a healthy part was named"
 OWN_PROBLEMS = {"slow_disk": "disk_slow", "slow_controlplane": "controlplane_slow", "slow_gateway": "gateway_slow"}
 REPLICA_PROBLEMS = {"slow_replica": "replica_impaired", "failing_replica": "service_degraded"}
@@ -39,7 +37,7 @@ def replica_in(report):
     found = re.match(r"its replica (\S+) ", report["message"])
     if not found or report["name"] not in REPLICA_PROBLEMS.values():
         return None
-    names = [*(f"e2e/test/probe/probe-{place}" for place in PLACES), *(f"{AGENTS}/{name}" for name in DIRECT | CLIENTS)]
+    names = [*(f"e2e/test/probe/probe-{place}" for place in PLACES), *(f"e2e/test/ledger/{name}" for name in CLIENTS)]
     return next((name for name in names if id_of(name) == found[1]), found[1]).rpartition("/")[2]
 
 
@@ -78,17 +76,6 @@ def is_true(fault, report):
         names_part(fault.name, fault.target, report) or names_effect(fault, report))
 
 
-def names_overload(ledger, report):
-    """Whether the report is about calls by name that have really timed out, as they can behind a surge's backlog."""
-    if report["service"] != AGENTS or not re.search(r"fails \d+ % of its calls|% of its calls fail", report["message"]):
-        return False
-    replica = replica_in(report)
-    return LEAST_FAILURES <= sum(
-        message.addressee is not None and replica in (None, message.addressee) and
-        (message.end.get("reason"), message.end.get("delivered")) == ("timeout", "yes") and
-        report["time"] - SERVICE_CLEARS_S <= message.ended <= report["time"] for message in ledger.messages.values())
-
-
 def diagnosis_violations(ledger):
     """Yields the violated rule and a row that shows it."""
     faults = [fault for fault in ledger.faults if fault.name in DEGRADATIONS]
@@ -97,5 +84,5 @@ def diagnosis_violations(ledger):
                    for report in ledger.reports):
             yield UNNAMED, {"time": fault.ended, "seconds": round(fault.ended - fault.began, 1)}
     for report in ledger.reports:
-        if not any(is_true(fault, report) for fault in faults) and not names_overload(ledger, report):
+        if not any(is_true(fault, report) for fault in faults):
             yield f"{MISNAMED}: {report['name']}", report

@@ -187,24 +187,6 @@ class Diagnoses(FaultTest):
             self.report("r2", "replica_impaired", f"its replica e2e/test/ledger/{name} is slow", "turn")
         self.expect(MISNAMED, MISNAMED)
 
-    def test_a_replica_may_be_named_for_calls_that_it_has_let_time_out(self):
-        for count, delivered, later_s, name, symptom, rules in [
-            (5, "yes", 10, "b", "fails 33 % of its calls", []),
-            (4, "yes", 10, "b", "fails 33 % of its calls", [MISNAMED]),
-            (5, "no", 10, "b", "fails 33 % of its calls", [MISNAMED]),
-            (5, "yes", 90, "b", "fails 33 % of its calls", [MISNAMED]),
-            (5, "yes", 10, "node", "fails 33 % of its calls", [MISNAMED]),
-            (5, "yes", 10, "b", "leaves its calls unanswered", [MISNAMED]),
-        ]:
-            with self.subTest(count=count, delivered=delivered, later_s=later_s, name=name, symptom=symptom):
-                self.setUp()
-                for _ in range(count):
-                    self.call("request", TO_DIRECT, **error(delivered, "timeout"))
-                self.now += later_s
-                self.report("r1", "replica_impaired", f"its replica e2e/test/ledger/{name} {symptom}",
-                            "e2e/test/ledger")
-                self.expect(*rules)
-
 
 if __name__ == "__main__":
     unittest.main()
