@@ -12,6 +12,7 @@
 #include "config/formats/table.hpp"
 #include "config/schema/value.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/cpu/memory.hpp"
 
 namespace sluice::config {
 namespace {
@@ -42,7 +43,7 @@ std::optional<Endpoint> plain_endpoint(std::string_view text) noexcept {
 // Gives the memory of a text back to the system when the text is no longer needed. Only whole pages
 // are given back; they then read as zeros.
 void give_back(std::string_view text) noexcept {
-  const auto page = static_cast<std::uintptr_t>(::sysconf(_SC_PAGESIZE));
+  const std::uintptr_t page = cpu::page_bytes();
   const auto first = (reinterpret_cast<std::uintptr_t>(text.data()) + page - 1) / page * page;
   const auto end = reinterpret_cast<std::uintptr_t>(text.data() + text.size()) / page * page;
   if (first >= end) return;

@@ -8,6 +8,7 @@
 #include <filesystem>
 
 #include "config/os/device.hpp"
+#include "config/os/processor.hpp"
 #include "config/os/taken_cards.hpp"
 #include "config/port_devices.hpp"
 
@@ -100,7 +101,7 @@ bool has_no_iommu(const std::string& address, const Machine& machine) {
 std::vector<const DropIn*> needed_drop_ins(const Config& config, const std::string& file,
                                            bool no_iommu, const Machine& machine) {
   std::array<bool, kDropIns.size()> needs{};
-  needs[kForVirtualMachine] = machine.read("/proc/cpuinfo").contains(" hypervisor");
+  needs[kForVirtualMachine] = is_virtual_machine(machine);
   needs[kForNoIommu] = no_iommu || asks_for_physical_addresses(config.dataplane.eal_args);
   needs[kForOtherUsers] = is_closed_to_root(file, S_IROTH, machine) ||
                           is_closed_to_root(config.log.file, S_IWOTH, machine) ||

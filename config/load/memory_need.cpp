@@ -8,6 +8,7 @@
 #include "config/os/device.hpp"
 #include "config/port_devices.hpp"
 #include "config/ring_sizes.hpp"
+#include "sluice/cpu/memory.hpp"
 
 namespace sluice::config {
 namespace {
@@ -15,7 +16,7 @@ namespace {
 constexpr std::uint64_t kMebibyte = 1 << 20;
 constexpr std::uint32_t kHeadroom = 128;  // RTE_PKTMBUF_HEADROOM
 // struct rte_mbuf, the mempool's object header, and the buffer's share of the mempool's ring.
-constexpr std::uint64_t kMbufOverheadBytes = 128 + 64 + 64;
+constexpr std::uint64_t kMbufOverheadBytes = 128 + 2 * cpu::kDpdkLineBytes;
 // DPDK's own structures, and the small rings that ring_bytes() omits (92 KiB for each worker).
 constexpr std::uint64_t kDpdkBytes = 32 * kMebibyte;
 
@@ -50,6 +51,14 @@ std::uint64_t ring_bytes(const Config& config) {
 
 }  // namespace
 
+std::uint64_t padded_bytes(std::uint64_t mbuf_bytes, std::uint64_t page_bytes) noexcept {
+  // Without huge pages, DPDK may assume 4 KiB whatever the kernel's page size is.
+  const std::uint64_t in_4_kib = next_multiple(mbuf_bytes, 4096);
+  const std::uint64_t pages = next_multiple(mbuf_bytes, page_bytes);
+  const std::uint64_t buffers = pages / mbuf_bytes;
+  return std::max(in_4_kib, (pages + buffers - 1) / buffers);
+}
+
 std::uint32_t mbuf_data_room(const Config& config) {
   std::uint32_t mtu = 0;
   for (const Port& port : config.ports)
@@ -58,12 +67,12 @@ std::uint32_t mbuf_data_room(const Config& config) {
 }
 
 MemoryNeed memory_need(const Config& config) {
-  constexpr std::uint64_t kBytesPerRoute = 72;  // rte_hash takes 45 to 58 bytes
+  // rte_hash takes 45 to 58 bytes with lines of 64 bytes. Each bucket of eight routes is a line.
+  constexpr std::uint64_t kBytesPerRoute = 56 + cpu::kDpdkLineBytes / 4;
   constexpr std::uint64_t kBytesPerAdjacency = 64 + 16;
   constexpr std::uint64_t kBytesPerGroup = 16;
   // The bonding driver gives each member a small buffer for each transmit descriptor.
   constexpr std::uint64_t kLacpBufferBytes = 256 + kMbufOverheadBytes;
-  constexpr std::uint64_t kSmallPageBytes = 4096;
   constexpr std::uint64_t kPoolRingBytes = 16;  // per buffer; the ring's size is a power of two
   const Dataplane& dataplane = config.dataplane;
   const std::uint64_t workers = dataplane.workers.size();
@@ -72,7 +81,7 @@ MemoryNeed memory_need(const Config& config) {
   need.queued_mbufs = (workers + 1) * kMempoolCache * 3 / 2 + workers * kToHostRing;
   need.mbuf_bytes = dataplane.mbufs * mbuf;
   need.padding_bytes =
-      dataplane.mbufs * (next_multiple(mbuf, kSmallPageBytes) + kPoolRingBytes - mbuf);
+      dataplane.mbufs * (padded_bytes(mbuf, cpu::page_bytes()) + kPoolRingBytes - mbuf);
   need.table_bytes = dataplane.routes * kBytesPerRoute +
                      dataplane.adjacencies * kBytesPerAdjacency + dataplane.groups * kBytesPerGroup;
   need.other_bytes = ring_bytes(config) + kDpdkBytes;

@@ -1,6 +1,7 @@
 // Computes the packet buffers and the memory that a dataplane needs on each NUMA node. The value
 // `auto`, `sluice setup`, the start-up check and its advice all derive from memory_need(). The
-// result depends only on the configuration, so every process computes the same sizes. Any thread.
+// result depends only on the configuration and the kind of machine, so every process computes the
+// same sizes. Any thread.
 #pragma once
 
 #include <cstdint>
@@ -15,7 +16,7 @@ struct MemoryNeed {
   std::uint64_t mbuf_bytes = 0;    // for dataplane.mbufs buffers
   std::uint64_t table_bytes = 0;   // counted on every node, because any node may get the tables
   std::uint64_t other_bytes = 0;   // rings, queues and DPDK itself
-  // Without huge pages, each buffer is padded to whole pages of 4 KiB. The dataplane then allocates
+  // Without huge pages, each buffer is padded (see padded_bytes()). The dataplane then allocates
   // this much in addition to dataplane.memory-mb.
   std::uint64_t padding_bytes = 0;
 
@@ -29,6 +30,9 @@ MemoryNeed memory_need(const Config& config);
 inline std::uint64_t mbufs_in_use(const Config& config) {
   return memory_need(config).queued_mbufs + config.hold.total;
 }
+
+// Returns what a buffer takes without huge pages, where it must not cross more pages than it needs.
+std::uint64_t padded_bytes(std::uint64_t mbuf_bytes, std::uint64_t page_bytes) noexcept;
 
 // Returns the size of a buffer's data area, which holds a whole frame of the largest MTU.
 std::uint32_t mbuf_data_room(const Config& config);

@@ -185,9 +185,15 @@ std::uint64_t Machine::available_memory_bytes() const {
   return number(line_of(read("/proc/meminfo"), "MemAvailable:")).value_or(0) * 1024;
 }
 
+std::string Machine::huge_pages_folder(int node) const {
+  // A kernel without NUMA support, which is common on arm64 boards, has no folders for nodes.
+  if (node == 0 && !exists("/sys/devices/system/node")) return "/sys/kernel/mm/hugepages";
+  return fmt::format("/sys/devices/system/node/node{}/hugepages", node);
+}
+
 std::vector<HugePageSize> Machine::huge_pages(int node) const {
   std::vector<HugePageSize> sizes;
-  const auto folder = fmt::format("/sys/devices/system/node/node{}/hugepages", node);
+  const auto folder = huge_pages_folder(node);
   for (const auto& name : list(folder)) {
     constexpr std::string_view kPrefix = "hugepages-";
     if (!name.starts_with(kPrefix)) continue;
@@ -204,8 +210,16 @@ std::vector<HugePageSize> Machine::huge_pages(int node) const {
   return sizes;
 }
 
-bool Machine::hugetlbfs_mounted() const {
-  return read("/proc/self/mounts").find(" hugetlbfs ") != std::string::npos;
+bool Machine::hugetlbfs_mounted(std::uint64_t page_bytes) const {
+  const std::uint64_t kib = page_bytes / 1024;
+  const std::string option =
+      kib >= 1024 ? fmt::format("pagesize={}M", kib / 1024) : fmt::format("pagesize={}K", kib);
+  std::istringstream mounts(read("/proc/self/mounts"));
+  for (std::string line; std::getline(mounts, line);) {
+    if (line.contains(" hugetlbfs ") && (line.contains(option) || !line.contains("pagesize=")))
+      return true;
+  }
+  return false;
 }
 
 std::optional<PciDevice> Machine::pci_device(const std::string& address) const {

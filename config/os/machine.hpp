@@ -71,8 +71,9 @@ class Machine {
   std::vector<int> nodes() const;  // always includes node 0
 
   std::uint64_t available_memory_bytes() const;
+  std::string huge_pages_folder(int node) const;  // It contains one folder for each page size.
   std::vector<HugePageSize> huge_pages(int node) const;
-  bool hugetlbfs_mounted() const;
+  bool hugetlbfs_mounted(std::uint64_t page_bytes) const;
 
   std::optional<PciDevice> pci_device(const std::string& address) const;
   std::vector<PciDevice> iommu_group_members(const std::string& group) const;

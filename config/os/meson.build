@@ -9,7 +9,7 @@ files_lib = static_library('sluice-files', 'private_file.cpp', 'read_file.cpp', 
 files_dep = declare_dependency(link_with: files_lib, dependencies: [contracts_dep, fmt_dep])
 
 # What this machine has, and what the devices of ports need of it; for the dataplane and the command.
-machine_lib = static_library('sluice-machine', 'device.cpp', 'lifelines.cpp', 'machine.cpp', 'taken_cards.cpp',
-  'users.cpp',
+machine_lib = static_library('sluice-machine', 'device.cpp', 'lifelines.cpp', 'machine.cpp', 'processor.cpp',
+  'taken_cards.cpp', 'users.cpp',
   dependencies: [contracts_dep, fmt_dep], override_options: grouped + seldom_run)
 machine_dep = declare_dependency(link_with: machine_lib, dependencies: [contracts_dep, fmt_dep])

@@ -5,7 +5,7 @@
 #include <new>
 #include <utility>
 
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::controlplane {
 

@@ -21,7 +21,7 @@
 
 #include "controlplane/registry/chunked_array.hpp"
 #include "sluice/base/ids.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 #include "sluice/hash/id_hash.hpp"
 #include "sluice/hash/siphash.hpp"
 #include "sluice/route/limits.hpp"

@@ -6,7 +6,7 @@
 #include <utility>
 
 #include "sluice/base/clock.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::controlplane {
 

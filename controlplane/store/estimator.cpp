@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <cmath>
 
+#include "sluice/cpu/memory.hpp"
 #include "sluice/route/agent_rates.hpp"
 #include "sluice/route/capacity.hpp"
 #include "sluice/route/limits.hpp"
@@ -40,12 +41,12 @@ constexpr double kRoute = 28;
 
 // Bytes of a route in rte_hash with the least favourable number of buckets. Doubled, because a
 // table with a new hash key is built while the old one is still in use.
-constexpr double kRoutePlace = 2 * 58;
+constexpr double kRoutePlace = 2 * (42 + (cpu::kDpdkLineBytes / 4.0));
 constexpr double kAdjacency = 64 + 16;
 constexpr double kGroup = 192 + 16;
 constexpr double kGroupMember = 24;
-constexpr double kReplica = 25 + 32 + 56;           // action, load and id; slot; entry of the index
-constexpr double kMbuf = 2176 + 256;                // for an MTU of at most 2018
+constexpr double kReplica = 25 + 32 + 56;  // action, load and id; slot; entry of the index
+constexpr double kMbuf = 2176 + 128 + (2 * cpu::kDpdkLineBytes);  // for an MTU of at most 2018
 constexpr double kRingsAndDpdk = 44.0 * (1 << 20);  // including the rings of 16 workers
 constexpr std::uint64_t kHugePageBytes = std::uint64_t{2} << 20;
 constexpr std::uint64_t kMemoryStepMb = 64;

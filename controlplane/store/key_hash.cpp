@@ -5,7 +5,7 @@
 
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/scratch.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 namespace sluice::controlplane::store {
 namespace {

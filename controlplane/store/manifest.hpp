@@ -23,7 +23,7 @@
 #include "controlplane/store/log/log.hpp"
 #include "controlplane/store/table_spec.hpp"
 #include "sluice/base/ids.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 namespace sluice::controlplane::store {
 

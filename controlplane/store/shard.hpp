@@ -6,7 +6,7 @@
 #include <array>
 #include <cstdint>
 
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 namespace sluice::controlplane::store {
 

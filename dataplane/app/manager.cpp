@@ -311,8 +311,7 @@ void Manager::take_down_closed_ports() {
   for (std::uint16_t port = 0; port < parts_.ports.count(); ++port) {
     auto& info = parts_.status.port[port];
     if (parts_.ports.at(port) != nullptr || info.link_up == 0) continue;
-    info.link_up = 0;
-    info.speed_mbps = 0;
+    publish_link(info, false, 0);
     tell_link({.port = port, .up = false, .speed_mbps = 0}, true);
   }
 }

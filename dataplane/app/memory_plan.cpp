@@ -29,9 +29,16 @@ HugePageNode huge_pages_of(const Machine& machine, int node) {
   return found;
 }
 
+// DPDK can share only pages of a size for which a hugetlbfs is mounted.
+bool can_share_pages(const Machine& machine, int node) {
+  return std::ranges::any_of(machine.huge_pages(node), [&](const auto& size) {
+    return size.free_pages != 0 && machine.hugetlbfs_mounted(size.bytes);
+  });
+}
+
 // Notes the first shortage.
-void demand_pages(const HugePageNode& pages, std::uint64_t bytes, std::string_view purpose,
-                  MemoryPlan& plan) {
+void demand_pages(const Machine& machine, const HugePageNode& pages, std::uint64_t bytes,
+                  std::string_view purpose, MemoryPlan& plan) {
   if (pages.free_bytes >= bytes || !plan.huge_shortage.empty()) return;
   constexpr std::uint64_t kUsualPage = 2 * kMebibyte;
   const auto page = pages.page_bytes == 0 ? kUsualPage : pages.page_bytes;
@@ -39,9 +46,8 @@ void demand_pages(const HugePageNode& pages, std::uint64_t bytes, std::string_vi
                                    (bytes + kMebibyte - 1) / kMebibyte, pages.node, purpose,
                                    pages.free_bytes / kMebibyte);
   const auto missing = (bytes - pages.free_bytes + page - 1) / page;
-  const auto file =
-      fmt::format("/sys/devices/system/node/node{}/hugepages/hugepages-{}kB/nr_hugepages",
-                  pages.node, page / 1024);
+  const auto file = fmt::format("{}/hugepages-{}kB/nr_hugepages",
+                                machine.huge_pages_folder(pages.node), page / 1024);
   plan.huge_remedy = fmt::format("echo $(($(cat {}) + {})) > {}", file, missing, file);
 }
 
@@ -67,14 +73,19 @@ MemoryPlan plan_memory(const config::Config& config, const Machine& machine) {
   plan.available_bytes = machine.available_memory_bytes();
   for (const int node : plan.nodes) {
     plan.huge.push_back(huge_pages_of(machine, node));
-    demand_pages(plan.huge.back(), plan.reserve_bytes, "", plan);
+    demand_pages(machine, plan.huge.back(), plan.reserve_bytes, "", plan);
   }
   for (const auto& [node, bytes] : config::bytes_for_far_members(config, machine))
-    demand_pages(huge_pages_of(machine, node), bytes, " for members of bonds", plan);
+    demand_pages(machine, huge_pages_of(machine, node), bytes, " for members of bonds", plan);
   plan.shared = shares_memory(config);
-  if (plan.huge_shortage.empty() && plan.shared && !machine.hugetlbfs_mounted()) {
-    plan.huge_shortage = "no hugetlbfs is mounted, but a port shares memory with another process";
-    plan.huge_remedy = "mount -t hugetlbfs hugetlbfs /dev/hugepages";
+  for (const HugePageNode& pages : plan.huge) {
+    if (!plan.huge_shortage.empty() || !plan.shared || can_share_pages(machine, pages.node))
+      continue;
+    plan.huge_shortage =
+        "no hugetlbfs is mounted for the free huge pages, but a port shares memory with another "
+        "process";
+    plan.huge_remedy = fmt::format("mount -t hugetlbfs -o pagesize={}K hugetlbfs /dev/hugepages",
+                                   pages.page_bytes / 1024);
   }
   plan.huge_pages =
       config.dataplane.huge_pages != config::HugePages::kOff &&

@@ -13,6 +13,7 @@
 
 #include "config/load/drop_ins.hpp"
 #include "config/os/lifelines.hpp"
+#include "config/os/processor.hpp"
 #include "config/os/taken_cards.hpp"
 #include "dataplane/app/preflight.hpp"
 #include "dataplane/io/device.hpp"
@@ -65,16 +66,16 @@ bool check_iommu(const PreflightContext& context, const std::string& check,
                  const PciDevice& device) {
   if (device.driver != kVfio) return true;
   if (!device.iommu_group) {
+    const auto iommu = config::iommu_setup(context.machine);
+    std::string remedy = fmt::format("enable {} in the firmware", iommu.firmware_name);
+    if (!iommu.kernel_switch.empty())
+      remedy += fmt::format(", and add {} to the kernel command line", iommu.boot_parameters);
     if (context.machine.vfio_without_iommu()) {
-      context.warn(
-          check, "vfio without an IOMMU: the device can write to any memory",
-          "enable the IOMMU: add intel_iommu=on or amd_iommu=on to the kernel command line");
+      context.warn(check, "vfio without an IOMMU: the device can write to any memory", remedy);
       return true;
     }
-    context.fail(
-        check, fmt::format("{} is not in an IOMMU group", device.address),
-        "enable the IOMMU (in the BIOS, and with intel_iommu=on iommu=pt on the kernel command "
-        "line), or bind the NIC to uio_pci_generic, as sluice setup --no-iommu does");
+    context.fail(check, fmt::format("{} is not in an IOMMU group", device.address),
+                 remedy + "; or bind the NIC to uio_pci_generic, as sluice setup --no-iommu does");
     return false;
   }
   for (const auto& member : context.machine.iommu_group_members(*device.iommu_group)) {

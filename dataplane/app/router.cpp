@@ -1,7 +1,6 @@
 #include "dataplane/app/router.hpp"
 
 #include <fmt/format.h>
-#include <rte_cycles.h>
 #include <rte_launch.h>
 #include <spdlog/spdlog.h>
 #include <sys/signalfd.h>
@@ -32,6 +31,7 @@
 #include "dataplane/io/placement.hpp"
 #include "dataplane/table/bounded_wait.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
 #include "sluice/hash/id_hash.hpp"
 #include "sluice/route/capacity.hpp"
 
@@ -285,7 +285,7 @@ Status Router::make_status() {
   if (!status) return std::unexpected(status.error());
   status_ = std::move(*status);
   auto& segment = status_->segment();
-  segment.tsc_hz = ::rte_get_tsc_hz();
+  segment.tsc_hz = cpu::cycles_per_second();
   segment.workers = static_cast<std::uint16_t>(worker_nodes_.size());
   segment.huge_pages = memory_.huge_pages ? 1 : 0;
   segment.adaptive = config_.dataplane.idle == config::IdlePolicy::kAdaptive ? 1 : 0;

@@ -1,7 +1,6 @@
 #include "dataplane/app/wiring.hpp"
 
 #include <fmt/format.h>
-#include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_malloc.h>
 #include <rte_mbuf.h>
@@ -15,6 +14,7 @@
 
 #include "config/ring_sizes.hpp"
 #include "dataplane/worker/element_ring.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
 #include "sluice/link/messages.hpp"
 
 namespace sluice::dataplane {
@@ -99,7 +99,7 @@ Status Wiring::make_context(const Parts& parts, std::uint16_t index) {
       dataplane.idle == config::IdlePolicy::kPoll ? IdlePolicy::kPoll : IdlePolicy::kAdaptive;
   context->idle_after_us = dataplane.idle_after_us;
   context->idle_sleep_us = dataplane.idle_sleep_us;
-  context->tsc_hz = ::rte_get_tsc_hz();
+  context->tsc_hz = cpu::cycles_per_second();
   context->ports = &parts.ports.table();
   context->tables = &parts.tables;
   context->mempool = parts.mempools.of(context->socket);

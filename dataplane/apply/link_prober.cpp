@@ -1,6 +1,5 @@
 #include "dataplane/apply/link_prober.hpp"
 
-#include <rte_cycles.h>
 #include <rte_ring.h>
 #include <spdlog/spdlog.h>
 
@@ -14,6 +13,7 @@
 #include "dataplane/pipeline/peer_life.hpp"
 #include "dataplane/pipeline/rewrite.hpp"
 #include "dataplane/table/tables.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 
@@ -70,7 +70,7 @@ bool LinkProber::run(const LinkMarks& marks, std::uint64_t now_ns) {
   now_ns_ = now_ns;
   if (marks.changes() != adopted_) adopt(marks, now_ns);
   if (links_.empty() || options_.workers.empty() || now_ns < due_ns_) return false;
-  now_tsc_ = rte_rdtsc();
+  now_tsc_ = cpu::cycles();
   const std::uint64_t late = late_ns(now_ns);
   const ForwardingState& state = *tables_.forwarding.load(std::memory_order_relaxed);
   const std::uint32_t trunks = trunks_of(state);

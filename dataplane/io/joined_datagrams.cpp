@@ -29,6 +29,14 @@ bool are_joined_messages(FrameBytes bytes) noexcept {
   return true;
 }
 
+// The pieces get new checksums, so this must exclude a datagram that was sent whole, and may be
+// corrupted. A joined packet normally has a partial checksum. With rx-gro-list, Linux verifies each
+// datagram that it merges, and keeps the checksum field of the first one.
+bool was_joined_by_linux(FrameBytes frame, const UdpLayout& layout, FrameBytes messages) noexcept {
+  return layout.has_partial_checksum(frame) ||
+         layout.has_checksum_for(frame, messages.first(first_message_bytes(messages)));
+}
+
 // Appends what a truncated frame lacks of its IP packet, if the buffer has room for that.
 void append_rest(rte_mbuf& frame, const UdpLayout& layout, FrameBytes packet) noexcept {
   if (layout.end <= frame.data_len) return;
@@ -131,11 +139,9 @@ bool JoinedDatagrams::begin_cutting(rte_mbuf* frame) noexcept {
     packet = bytes.first(layout.end).subspan(layout.ip);
   }
   if (packet.empty()) return false;
-  // Joined datagrams have no checksum yet. One that has is what its sender meant to send.
-  const bool may_be_joined = layout.udp != 0 && layout.has_partial_checksum(bytes);
   const FrameBytes messages =
-      may_be_joined ? packet.subspan(layout.payload() - layout.ip) : FrameBytes();
-  if (!are_joined_messages(messages)) {
+      layout.udp != 0 ? packet.subspan(layout.payload() - layout.ip) : FrameBytes();
+  if (!are_joined_messages(messages) || !was_joined_by_linux(bytes, layout, messages)) {
     append_rest(*frame, layout, packet);
     return false;
   }

@@ -1,5 +1,4 @@
 // What workers do for a local port: they copy frames from and to the programs.
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <sys/socket.h>
 
@@ -9,6 +8,7 @@
 
 #include "dataplane/io/local_port.hpp"
 #include "dataplane/io/port_unreachable.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "sluice/wire/arp.hpp"
 
 namespace sluice::dataplane {
@@ -68,11 +68,14 @@ std::uint16_t LocalPort::receive(std::uint16_t /*port*/, std::uint16_t /*queue*/
     n = static_cast<std::uint16_t>(n + port.receive_from(port.programs_[number], frames + n, room));
     port.next_ = (number + 1) % kMostPrograms;
   }
-  // Pairs with the release store in refuse().
-  rte_mbuf* refusal = port.refusal_.load(std::memory_order_acquire);
-  if (refusal != nullptr && n < most) [[unlikely]] {
-    frames[n++] = refusal;
-    port.refusal_.store(nullptr, std::memory_order_release);
+  for (; n < most; ++port.answers_taken_) {
+    auto& place = port.answers_[port.answers_taken_ % port.answers_.size()];
+    // Pairs with the release store in refuse().
+    rte_mbuf* answer = place.load(std::memory_order_acquire);
+    if (answer == nullptr) [[likely]]
+      break;
+    frames[n++] = answer;
+    place.store(nullptr, std::memory_order_release);
   }
   port.receiving_.end();
   return n;
@@ -144,12 +147,13 @@ std::uint64_t LocalPort::receivers_of(const rte_mbuf& frame,
 }
 
 void LocalPort::refuse(const rte_mbuf& frame) noexcept {
+  auto& place = answers_[answers_added_ % answers_.size()];
   // Pairs with the release store in receive().
-  if (refusal_.load(std::memory_order_acquire) != nullptr) return;
+  if (place.load(std::memory_order_acquire) != nullptr) return;
   const auto program = [&] {
     return load<EthernetHeader>(rte_pktmbuf_mtod(&frame, const void*)).destination.back();
   };
-  if (!refusals_.allow(::rte_rdtsc(), program)) return;
+  if (!refusals_.allow(cpu::cycles(), program)) return;
   const auto answer =
       port_unreachable({rte_pktmbuf_mtod(&frame, const std::uint8_t*), frame.data_len});
   rte_mbuf* copy = answer ? ::rte_pktmbuf_alloc(options_.pool) : nullptr;
@@ -158,7 +162,8 @@ void LocalPort::refuse(const rte_mbuf& frame) noexcept {
   copy->data_len = static_cast<std::uint16_t>(answer->size());
   copy->pkt_len = static_cast<std::uint32_t>(answer->size());
   copy->port = options_.dpdk_port;
-  refusal_.store(copy, std::memory_order_release);
+  place.store(copy, std::memory_order_release);
+  ++answers_added_;
 }
 
 void LocalPort::copy_to(Program& program, const rte_mbuf& frame) noexcept {

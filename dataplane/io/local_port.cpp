@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <pthread.h>
-#include <rte_cycles.h>
 #include <rte_errno.h>
 #include <rte_ethdev.h>
 #include <spdlog/spdlog.h>
@@ -31,6 +30,7 @@
 #include "sluice/base/clock.hpp"
 #include "sluice/base/passed_descriptors.hpp"
 #include "sluice/base/random.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
 #include "sluice/wire/flow_port.hpp"
 
 namespace sluice::dataplane {
@@ -100,7 +100,7 @@ LocalPort::LocalPort(const LocalPortOptions& options, const config::Port& port)
       slots_(slots_for(port)),
       wake_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
       udp_ports_(load<std::uint32_t>(random_bytes<4>().data())) {
-  refusals_.set(1000, 50, ::rte_get_tsc_hz());  // as in a host's kernel
+  refusals_.set(1000, 50, cpu::cycles_per_second());  // as in a host's kernel
   const auto own = std::ranges::find_if(port.addresses,
                                         [](const auto& prefix) { return prefix.address.is_v4(); });
   if (own == port.addresses.end()) return;
@@ -123,7 +123,8 @@ LocalPort::~LocalPort() {
     ::rte_eth_remove_rx_callback(options_.dpdk_port, 0, receive_callback_);
   if (transmit_callback_ != nullptr)
     ::rte_eth_remove_tx_callback(options_.dpdk_port, 0, transmit_callback_);
-  ::rte_pktmbuf_free(refusal_.load(std::memory_order_relaxed));
+  for (const auto& answer : answers_)
+    ::rte_pktmbuf_free(answer.load(std::memory_order_relaxed));
   for (Program& program : programs_)
     free(program);
   if (listener_) ::unlink(options_.socket.c_str());

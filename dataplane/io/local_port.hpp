@@ -92,9 +92,10 @@ class LocalPort {
   class alignas(kCacheLineBytes) Turns {
    public:
     // Pairs with the fence in let_go(): either the worker sees that a program is detached, or the
-    // port's thread sees that the worker may still use its memory.
+    // port's thread sees that the worker may still use its memory. The store releases, because
+    // now() may load it instead of the one in end().
     void begin() noexcept {
-      count_.store(count_.load(std::memory_order_relaxed) + 1, std::memory_order_relaxed);
+      count_.store(count_.load(std::memory_order_relaxed) + 1, std::memory_order_release);
       std::atomic_thread_fence(std::memory_order_seq_cst);
     }
     void end() noexcept {
@@ -158,12 +159,14 @@ class LocalPort {
 
   // Bits of the programs that workers may use. Written by the thread.
   alignas(kCacheLineBytes) std::atomic<std::uint64_t> attached_ = 0;
-  // The answer to a message for a program that has gone, from the worker that sends to the one that
-  // receives; nullptr: none.
-  std::atomic<rte_mbuf*> refusal_ = nullptr;
+  // The answers to messages for programs that have gone, as a ring from the worker that sends to
+  // the one that receives. A free place is null. Each request of a burst needs its own answer.
+  std::array<std::atomic<rte_mbuf*>, 32> answers_{};
   Turns receiving_;
   unsigned next_ = 0;  // program to begin with
+  unsigned answers_taken_ = 0;
   Turns sending_;
+  unsigned answers_added_ = 0;
   FairRate refusals_;                    // by program, so that the control plane is not flooded
   std::atomic<std::uint64_t> lost_ = 0;  // written by the worker that sends
 };

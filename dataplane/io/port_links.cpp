@@ -4,6 +4,7 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <atomic>
 #include <utility>
 
 #include "dataplane/io/interface_request.hpp"
@@ -32,6 +33,11 @@ TapState tap_state(int fd) noexcept {
 }
 
 }  // namespace
+
+void publish_link(link::PortInfo& info, bool up, std::uint32_t speed_mbps) noexcept {
+  std::atomic_ref(info.link_up).store(up ? 1 : 0, std::memory_order_relaxed);
+  std::atomic_ref(info.speed_mbps).store(speed_mbps, std::memory_order_relaxed);
+}
 
 LinkChange Ports::ask_link(std::uint16_t index) {
   OpenPort& port = *ports_[index];
@@ -95,8 +101,7 @@ std::vector<LinkChange> Ports::poll_links() {
     const bool same = now.up == ((before & bit) != 0) && now.up == (info.link_up != 0);
     if (same && now.speed_mbps == info.speed_mbps) continue;
     if (now.up && !same) announce_soon(index);
-    info.link_up = now.up ? 1 : 0;
-    info.speed_mbps = now.speed_mbps;
+    publish_link(info, now.up, now.speed_mbps);
     changes.push_back(now);
   }
   // Relaxed: workers use the bits only as a hint, and no other data depends on them.

@@ -1,6 +1,5 @@
 // Watches the transmitters of running ports, from the workers' reports and the drivers' counters.
 #include <fmt/format.h>
-#include <rte_cycles.h>
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
@@ -8,6 +7,8 @@
 #include <string>
 
 #include "dataplane/io/ports.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -26,8 +27,8 @@ std::uint64_t total_of(std::span<const QueueProgress> queues,
 
 // A report is outdated if its worker no longer offers frames.
 unsigned stalled_among(std::span<const QueueProgress> queues) {
-  const std::uint64_t second_tsc = ::rte_get_tsc_hz();
-  const std::uint64_t now_tsc = ::rte_rdtsc();
+  const std::uint64_t second_tsc = cpu::cycles_per_second();
+  const std::uint64_t now_tsc = cpu::cycles();
   return static_cast<unsigned>(std::ranges::count_if(queues, [&](const QueueProgress& queue) {
     return link::read(queue.stalled_tsc) >= TransmitWatch::kStallNs / kNsPerSecond * second_tsc &&
            link::read(queue.refused_tsc) + second_tsc >= now_tsc;

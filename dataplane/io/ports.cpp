@@ -90,17 +90,21 @@ void Ports::publish(std::uint16_t index) {
   const OpenPort& port = *ports_[index];
   const config::Port& wanted = port.wanted;
   auto& facts = table_.port[index];
-  facts.mac = port.mac;
-  facts.dpdk_port = port.id;
-  facts.vlan = static_cast<std::uint16_t>(wanted.vlan);
+  // Workers may be reading the facts of a port that is published again.
+  const auto set = [](auto& fact, auto value) {
+    if (fact != value) fact = value;
+  };
+  set(facts.mac, port.mac);
+  set(facts.dpdk_port, port.id);
+  set(facts.vlan, static_cast<std::uint16_t>(wanted.vlan));
   facts.mtu = static_cast<std::uint16_t>(wanted.mtu);
-  facts.sends_segments = port.plan.sends_segments();
-  facts.bond = port.bond != nullptr;
+  set(facts.sends_segments, port.plan.sends_segments());
+  set(facts.bond, port.bond != nullptr);
   table_.kernel_sender[index] = port.plan.queues.kernel_sender;
-  table_.index_of_dpdk_port[port.id] = index;
+  store_index(table_.index_of_dpdk_port[port.id], index);
   for (const auto member : members_of(port))  // received frames name the member
-    table_.index_of_dpdk_port[member] = index;
-  table_.count = std::max(table_.count, static_cast<std::uint16_t>(index + 1));
+    store_index(table_.index_of_dpdk_port[member], index);
+  store_index(table_.count, std::max(table_.count, static_cast<std::uint16_t>(index + 1)));
   status_.ports = table_.count;
 
   auto& info = status_.port[index];
@@ -134,24 +138,24 @@ void Ports::publish(std::uint16_t index) {
     const auto to = std::ranges::find_if(ports_, [&](const auto& other) {
       return other && other->wanted.name == ports_[i]->wanted.latency_probes_to;
     });
-    table_.port[i].latency_probes_to =
-        to == ports_.end() ? kNoPort : static_cast<std::uint16_t>(to - ports_.begin());
+    store_index(table_.port[i].latency_probes_to,
+                to == ports_.end() ? kNoPort : static_cast<std::uint16_t>(to - ports_.begin()));
   }
 }
 
 std::unique_ptr<OpenPort> Ports::remove(std::uint16_t index) {
   table_.up.fetch_and(~(std::uint32_t{1} << index), std::memory_order_relaxed);
   for (auto& port : table_.port)
-    if (port.latency_probes_to == index) port.latency_probes_to = kNoPort;
+    if (port.latency_probes_to == index) store_index(port.latency_probes_to, kNoPort);
   for (auto& member : status_.bond_member)
     if (member.port == index) member = {};
   return std::move(ports_[index]);
 }
 
 void Ports::forget(std::uint16_t index, const OpenPort& port) {
-  table_.index_of_dpdk_port[port.id] = kNoPort;
+  store_index(table_.index_of_dpdk_port[port.id], kNoPort);
   for (const auto member : members_of(port))
-    table_.index_of_dpdk_port[member] = kNoPort;
+    store_index(table_.index_of_dpdk_port[member], kNoPort);
   table_.port[index] = {};
   status_.port[index] = {};
   status_.port_health[index] = {};

@@ -32,6 +32,9 @@ struct LinkChange {
   std::uint32_t speed_mbps = 0;
 };
 
+// Writes the state of a link into the status segment, where the control plane polls it.
+void publish_link(link::PortInfo& info, bool up, std::uint32_t speed_mbps) noexcept;
+
 class Ports {
  public:
   using Opener = std::function<Result<std::unique_ptr<OpenPort>>(

@@ -1,6 +1,5 @@
 #include "dataplane/loadtest/generator.hpp"
 
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
 
@@ -9,6 +8,8 @@
 #include <fstream>
 #include <utility>
 
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "sluice/loadtest/neighbor.hpp"
 #include "sluice/loadtest/packet.hpp"
 #include "sluice/wire/inet.hpp"
@@ -57,7 +58,7 @@ Generator::Generator(const GeneratorPort& in, const GeneratorPort& out, rte_memp
       out_(out),
       pool_(pool),
       traffic_(std::move(traffic)),
-      tsc_hz_(static_cast<double>(rte_get_tsc_hz())),
+      tsc_hz_(static_cast<double>(cpu::cycles_per_second())),
       cores_(traffic_.router, tsc_hz_) {
   for (Template& message : traffic_.templates)
     set_source_mac(message.frame.data(), in_.mac);
@@ -99,7 +100,7 @@ std::pair<Kind, std::uint8_t> Generator::label_of(const std::uint8_t* envelope) 
 unsigned Generator::send(unsigned n, Outcome& outcome) {
   std::array<rte_mbuf*, kBurst> frames;
   if (rte_pktmbuf_alloc_bulk(pool_, frames.data(), n) != 0) return 0;
-  const std::uint64_t now_tsc = rte_rdtsc();
+  const std::uint64_t now_tsc = cpu::cycles();
   for (unsigned i = 0; i < n; ++i) {
     const std::uint64_t number = outcome.sent + i;
     const Template& from = traffic_.templates[number % traffic_.templates.size()];
@@ -183,7 +184,7 @@ unsigned Generator::receive(const GeneratorPort& port, Outcome& outcome) {
   std::array<rte_mbuf*, kBurst> frames;
   const unsigned n = rte_eth_rx_burst(port.id, 0, frames.data(), kBurst);
   if (n == 0) return 0;
-  const std::uint64_t now_tsc = rte_rdtsc();
+  const std::uint64_t now_tsc = cpu::cycles();
   unsigned replies = 0;
   for (unsigned i = 0; i < n; ++i) {
     if (answer(port, frames[i])) continue;
@@ -210,7 +211,7 @@ void Generator::judge(std::uint64_t now_tsc, bool is_behind) {
     if (sample.sent_tsc > undisturbed_from_) sample.of->undisturbed_ns.add(sample.latency_ns);
   samples_.clear();
   // Checking many workers takes long enough to delay the messages that are in transit now.
-  if (const std::uint64_t end_tsc = rte_rdtsc(); cores_.resume(end_tsc))
+  if (const std::uint64_t end_tsc = cpu::cycles(); cores_.resume(end_tsc))
     undisturbed_from_ = end_tsc;
 }
 
@@ -233,9 +234,9 @@ Outcome Generator::run(double rate, double seconds) {
   const DeviceLosses before = device_losses();
   const WorkerTimes router_before = cores_.worker_times();
   const WorkerTimes own_before = own_times();
-  const std::uint64_t begin = rte_rdtsc();
+  const std::uint64_t begin = cpu::cycles();
   const auto since = [&](std::uint64_t tsc) {
-    return static_cast<double>(rte_rdtsc() - tsc) / tsc_hz_;
+    return static_cast<double>(cpu::cycles() - tsc) / tsc_hz_;
   };
   double now = 0;
   double held_up_s = 0;
@@ -243,7 +244,7 @@ Outcome Generator::run(double rate, double seconds) {
   while (outcome.sent < outcome.wanted && now < seconds * (1 + kLateShare) + 0.002) {
     const std::uint64_t held_up = outcome.held_up;
     now = since(begin);
-    const std::uint64_t now_tsc = rte_rdtsc();
+    const std::uint64_t now_tsc = cpu::cycles();
     cores_.turn(now_tsc);
     if (cores_.is_due(now_tsc))
       judge(now_tsc, now * rate > static_cast<double>(outcome.sent) + kBurst);
@@ -259,8 +260,8 @@ Outcome Generator::run(double rate, double seconds) {
   outcome.lost_core = lost_share(own_before, own_times(), now);
   outcome.router_lost_core = lost_share(router_before, cores_.worker_times(), now);
   wait_for_last(outcome);
-  cores_.turn(rte_rdtsc());
-  judge(rte_rdtsc(), false);
+  cores_.turn(cpu::cycles());
+  judge(cpu::cycles(), false);
   const DeviceLosses after = device_losses();
   outcome.missed = after.missed - std::min(after.missed, before.missed);
   outcome.unsent += after.unsent - std::min(after.unsent, before.unsent);
@@ -271,11 +272,11 @@ Outcome Generator::run(double rate, double seconds) {
 // is expected counts only if the router's workers ran in it, and ends with a look at the queues.
 void Generator::wait_for_last(Outcome& outcome) {
   const auto since = [&](std::uint64_t tsc) {
-    return static_cast<double>(rte_rdtsc() - tsc) / tsc_hz_;
+    return static_cast<double>(cpu::cycles() - tsc) / tsc_hz_;
   };
-  const std::uint64_t end = rte_rdtsc();
+  const std::uint64_t end = cpu::cycles();
   for (bool is_over = false; !is_over;) {
-    const std::uint64_t begin = rte_rdtsc();
+    const std::uint64_t begin = cpu::cycles();
     const std::uint64_t before = outcome.received;
     const WorkerTimes router = cores_.worker_times();
     bool is_quiet = false;
@@ -283,9 +284,9 @@ void Generator::wait_for_last(Outcome& outcome) {
       is_over = since(end) >= kLongestWaitS;
       is_quiet = since(begin) >= kQuietS &&
                  (outcome.received >= outcome.sent || have_run(router, cores_.worker_times()));
-      cores_.turn(rte_rdtsc());
+      cores_.turn(cpu::cycles());
       while (receive(out_, outcome) + receive(in_, outcome) != 0 && since(end) < 2 * kLongestWaitS)
-        cores_.turn(rte_rdtsc());
+        cores_.turn(cpu::cycles());
     }
     is_over |= outcome.received == before || outcome.received >= outcome.sent;
   }

@@ -4,7 +4,6 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 #include <poll.h>
-#include <rte_cycles.h>
 #include <sched.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -34,6 +33,7 @@
 #include "sluice/base/clock.hpp"
 #include "sluice/base/text.hpp"
 #include "sluice/base/text_file.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::loadtest {
 namespace {
@@ -208,7 +208,7 @@ Result<std::unique_ptr<PktgenProcess>> PktgenProcess::create(
   auto pktgen = std::make_unique<PktgenProcess>(options.router);
   // Pktgen paces by the time stamp counter, but does not tell its frequency.
   const double begin_s = pktgen->now_s();
-  const std::uint64_t begin_tsc = rte_rdtsc();
+  const std::uint64_t begin_tsc = cpu::cycles();
   if (auto ok = pktgen->start(options, messages); !ok) return std::unexpected(ok.error());
   const auto start_again = [&] {
     pktgen.reset();
@@ -226,7 +226,7 @@ Result<std::unique_ptr<PktgenProcess>> PktgenProcess::create(
     options.source_mac = pktgen->sender_mac();
     if (options.source_mac) return start_again();
   }
-  pktgen->tsc_hz_ = static_cast<double>(rte_rdtsc() - begin_tsc) / (pktgen->now_s() - begin_s);
+  pktgen->tsc_hz_ = static_cast<double>(cpu::cycles() - begin_tsc) / (pktgen->now_s() - begin_s);
   // This thread, too, must disturb neither the sender nor a worker of the router.
   cpu_set_t cores;
   CPU_ZERO(&cores);
@@ -331,8 +331,10 @@ Result<PktgenCounts> PktgenProcess::ask(Order order, std::uint64_t number) {
   constexpr std::array<std::string_view, 5> kWords = {"clear", "pace", "start", "stop", "look"};
   if (order == Order::kClear) set_timers_nice(19);
   if (order == Order::kPace) {
-    const double cycles = static_cast<double>(number) * tsc_hz_ / 1e9;
-    number = static_cast<std::uint64_t>(std::clamp<double>(cycles, 1, UINT32_MAX));
+    // Pktgen counts the ticks of DPDK's timer.
+    const double ticks =
+        static_cast<double>(number) * tsc_hz_ / 1e9 / static_cast<double>(cpu::kCyclesPerTick);
+    number = static_cast<std::uint64_t>(std::clamp<double>(ticks, 1, UINT32_MAX));
   }
   const auto answer =
       exchange(fmt::format("{} {}", kWords[std::to_underlying(order)], number), kAnswerPatienceS);

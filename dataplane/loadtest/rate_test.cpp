@@ -23,6 +23,7 @@
 #include <vector>
 
 #include "config/os/machine.hpp"
+#include "config/os/processor.hpp"
 #include "config/os/whole_file.hpp"
 #include "dataplane/loadtest/counts_socket.hpp"
 #include "dataplane/loadtest/devices.hpp"
@@ -33,7 +34,6 @@
 #include "dataplane/loadtest/trials.hpp"
 #include "sluice/base/text_file.hpp"
 #include "sluice/base/utf8.hpp"
-#include "sluice/loadtest/machine.hpp"
 
 namespace sluice::loadtest {
 namespace {
@@ -160,7 +160,8 @@ Result<Facts> facts_at_start(const Options& options, const GeneratorPlacement& p
   facts.emplace_back("generator", fmt::format("sluice-loadtest {}{}, on core{} {} of {}", version,
                                               options.pktgen.empty() ? "" : " with Pktgen-DPDK",
                                               placement.cores.size() == 1 ? "" : "s",
-                                              config::to_string(placement.cores), machine_text()));
+                                              config::to_string(placement.cores),
+                                              config::describe_processor(config::Machine())));
   for (const std::string& warning : placement.warnings)
     facts.emplace_back("warning", warning);
   facts.emplace_back("sends on", options.in);

@@ -3,7 +3,6 @@
 // used by that worker only, and only for messages that are traced.
 #pragma once
 
-#include <rte_cycles.h>
 #include <rte_ring.h>
 #include <rte_ring_elem.h>
 
@@ -13,6 +12,7 @@
 #include <cstring>
 #include <utility>
 
+#include "sluice/cpu/cycles.hpp"
 #include "sluice/link/drop_reason.hpp"
 #include "sluice/link/messages.hpp"
 
@@ -73,7 +73,7 @@ class TraceRecorder {
                                     ? static_cast<std::uint8_t>(step.reason)
                                     : std::uint8_t{0};
     if (record.steps < link::kMaxTraceSteps) {
-      const std::uint64_t cycles = rte_rdtsc() - received_tsc_[slot];
+      const std::uint64_t cycles = cpu::cycles() - received_tsc_[slot];
       trace_[slot].cycles[record.steps] =
           static_cast<std::uint32_t>(std::min<std::uint64_t>(cycles, UINT32_MAX));
       record.step[record.steps++] = {.stage = step.stage,

@@ -2,12 +2,11 @@
 // groups (sluice/route/key.hpp). Runs only for bursts with a message for a capability. Worker only.
 #pragma once
 
-#include <emmintrin.h>
-
 #include <cstddef>
 #include <cstdint>
 
 #include "dataplane/pipeline/verdicts.hpp"
+#include "sluice/cpu/vector.hpp"
 #include "sluice/route/key.hpp"
 
 namespace sluice::dataplane {
@@ -26,10 +25,10 @@ inline std::uint64_t find_forwarded(const Batch& batch, const Burst& burst,
 
 // Does the same as route_key() for the destinations of these messages.
 inline void write_keys(Batch& batch, std::uint64_t messages, const Id& secret) noexcept {
-  const auto mask = load<__m128i>(&secret);
+  const auto mask = load<cpu::Block>(&secret);
   each_bit(messages, [&](std::size_t i) {
-    const __m128i tenant = _mm_loadu_si16(batch.envelope[i] + offsetof(Envelope, tenant));
-    store(&batch.to.id[i], load<__m128i>(&batch.to.id[i]) ^ mask ^ tenant);
+    const cpu::Block tenant{load<std::uint16_t>(batch.envelope[i] + offsetof(Envelope, tenant))};
+    store(&batch.to.id[i], load<cpu::Block>(&batch.to.id[i]) ^ mask ^ tenant);
   });
 }
 

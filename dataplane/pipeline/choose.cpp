@@ -120,7 +120,8 @@ class Search {
     own_waits_ |= is_own && hop.hold && !to_all_;
     found_.unresolved |= hop.hold;
     if (hop.adjacency == nullptr) return refuse(hop.hold ? DropReason::kAdjacencyDown : hop.reason);
-    if (to_all_ && ip_bytes(hop.adjacency->family) + message_.udp_bytes > hop.adjacency->mtu)
+    if (to_all_ &&
+        ip_bytes(hop.adjacency->family) + message_.udp_bytes > AdjacencyTable::mtu(*hop.adjacency))
       return refuse(DropReason::kTooBig);
     found_.adjacency = hop.adjacency;
     found_.udp_port = action.udp_port();

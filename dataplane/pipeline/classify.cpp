@@ -21,20 +21,16 @@ struct Buffers {
     const auto words = [&](unsigned row) {
       return load<Words>(reinterpret_cast<const std::uint8_t*>(frames[row]) + kAt);
     };
-    const auto pair = [&](unsigned row) {
-      return _mm256_unpacklo_epi32(as_vector(words(row)), as_vector(words(row + 1)));
-    };
-    const __m256i ab = pair(0);
-    const __m256i cd = pair(2);
-    const __m256i ef = pair(4);
-    const __m256i gh = pair(6);
-    const __m256i first = _mm256_unpackhi_epi64(ab, cd);
-    const __m256i last = _mm256_unpackhi_epi64(ef, gh);
-    headroom = as_words(_mm256_permute2x128_si256(_mm256_unpacklo_epi64(ab, cd),
-                                                  _mm256_unpacklo_epi64(ef, gh), 0x20)) &
-               0xffff;
-    bytes = as_words(_mm256_permute2x128_si256(first, last, 0x31));
-    const Words segments = as_words(_mm256_permute2x128_si256(first, last, 0x20)) & 0xffff;
+    const auto pair = [&](unsigned row) { return cpu::zip_low32(words(row), words(row + 1)); };
+    const Words ab = pair(0);
+    const Words cd = pair(2);
+    const Words ef = pair(4);
+    const Words gh = pair(6);
+    const Words first = cpu::zip_high64(ab, cd);
+    const Words last = cpu::zip_high64(ef, gh);
+    headroom = cpu::pick_blocks<0, 2>(cpu::zip_low64(ab, cd), cpu::zip_low64(ef, gh)) & 0xffff;
+    bytes = cpu::pick_blocks<1, 3>(first, last);
+    const Words segments = cpu::pick_blocks<0, 2>(first, last) & 0xffff;
     unchained_bytes = bytes & equal(segments, 1);
   }
 

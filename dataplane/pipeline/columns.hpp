@@ -3,27 +3,26 @@
 // compiler's vector types, which gcc and clang have in common. Pure; any thread.
 #pragma once
 
-#ifndef __AVX2__
-#error "the dataplane needs a processor with AVX2; build with -Dmarch=x86-64-v3 or newer"
-#endif
-
-#include <immintrin.h>
-
 #include <array>
 #include <cstddef>
 #include <cstdint>
 
 #include "sluice/base/bytes.hpp"
+#include "sluice/cpu/vector.hpp"
 
 namespace sluice::dataplane {
 
 inline constexpr unsigned kRows = 8;
 inline constexpr unsigned kAllRows = (1U << kRows) - 1;
 
-using Words = std::uint32_t __attribute__((vector_size(32)));  // one word of each row
+using cpu::choose;
+using cpu::join_halves;
+using cpu::shift_right;
+using cpu::sum_of;
+using cpu::Words;  // one word of each row
 
 // Addresses of four rows.
-using Addresses = std::uintptr_t __attribute__((vector_size(32)));
+using Addresses = cpu::Longs;
 inline constexpr unsigned kAddresses = 4;
 
 using Rows = std::array<std::uint8_t*, kRows>;
@@ -33,12 +32,6 @@ struct Columns {
   Words at[4];
 };
 
-inline __m256i as_vector(Words words) noexcept {
-  return reinterpret_cast<__m256i>(words);
-}
-inline Words as_words(__m256i vector) noexcept {
-  return reinterpret_cast<Words>(vector);
-}
 // Four bytes in the order of memory.
 constexpr std::uint32_t word_of(std::uint8_t a, std::uint8_t b, std::uint8_t c,
                                 std::uint8_t d) noexcept {
@@ -50,72 +43,56 @@ template <class Row>
 [[gnu::always_inline]] inline Columns load_columns(Row* const* rows,
                                                    std::ptrdiff_t offset) noexcept {
   const auto half = [&](unsigned row) {
-    return load<__m128i>(reinterpret_cast<const std::uint8_t*>(rows[row]) + offset);
+    return load<cpu::Block>(reinterpret_cast<const std::uint8_t*>(rows[row]) + offset);
   };
-  const auto pair = [&](unsigned row) {
-    return _mm256_inserti128_si256(_mm256_castsi128_si256(half(row)), half(row + 4), 1);
-  };
-  const __m256i a = pair(0);
-  const __m256i b = pair(1);
-  const __m256i c = pair(2);
-  const __m256i d = pair(3);
-  const __m256i ab_first = _mm256_unpacklo_epi32(a, b);
-  const __m256i cd_first = _mm256_unpacklo_epi32(c, d);
-  const __m256i ab_last = _mm256_unpackhi_epi32(a, b);
-  const __m256i cd_last = _mm256_unpackhi_epi32(c, d);
-  return {{as_words(_mm256_unpacklo_epi64(ab_first, cd_first)),
-           as_words(_mm256_unpackhi_epi64(ab_first, cd_first)),
-           as_words(_mm256_unpacklo_epi64(ab_last, cd_last)),
-           as_words(_mm256_unpackhi_epi64(ab_last, cd_last))}};
+  const auto pair = [&](unsigned row) { return cpu::join(half(row), half(row + 4)); };
+  const Words a = pair(0);
+  const Words b = pair(1);
+  const Words c = pair(2);
+  const Words d = pair(3);
+  const Words ab_first = cpu::zip_low32(a, b);
+  const Words cd_first = cpu::zip_low32(c, d);
+  const Words ab_last = cpu::zip_high32(a, b);
+  const Words cd_last = cpu::zip_high32(c, d);
+  return {{cpu::zip_low64(ab_first, cd_first), cpu::zip_high64(ab_first, cd_first),
+           cpu::zip_low64(ab_last, cd_last), cpu::zip_high64(ab_last, cd_last)}};
 }
 
 // The reverse: 16 bytes for each of eight rows, to be written one by one.
 class RowBytes {
  public:
   [[gnu::always_inline]] explicit RowBytes(const Columns& columns) noexcept {
-    const __m256i first = as_vector(columns.at[0]);
-    const __m256i second = as_vector(columns.at[1]);
-    const __m256i third = as_vector(columns.at[2]);
-    const __m256i fourth = as_vector(columns.at[3]);
-    const __m256i ab_first = _mm256_unpacklo_epi32(first, second);
-    const __m256i cd_first = _mm256_unpackhi_epi32(first, second);
-    const __m256i ab_last = _mm256_unpacklo_epi32(third, fourth);
-    const __m256i cd_last = _mm256_unpackhi_epi32(third, fourth);
-    pairs_[0] = _mm256_unpacklo_epi64(ab_first, ab_last);
-    pairs_[1] = _mm256_unpackhi_epi64(ab_first, ab_last);
-    pairs_[2] = _mm256_unpacklo_epi64(cd_first, cd_last);
-    pairs_[3] = _mm256_unpackhi_epi64(cd_first, cd_last);
+    const Words first = columns.at[0];
+    const Words second = columns.at[1];
+    const Words third = columns.at[2];
+    const Words fourth = columns.at[3];
+    const Words ab_first = cpu::zip_low32(first, second);
+    const Words cd_first = cpu::zip_high32(first, second);
+    const Words ab_last = cpu::zip_low32(third, fourth);
+    const Words cd_last = cpu::zip_high32(third, fourth);
+    pairs_[0] = cpu::zip_low64(ab_first, ab_last);
+    pairs_[1] = cpu::zip_high64(ab_first, ab_last);
+    pairs_[2] = cpu::zip_low64(cd_first, cd_last);
+    pairs_[3] = cpu::zip_high64(cd_first, cd_last);
   }
 
   [[gnu::always_inline]] void write(unsigned row, std::uint8_t* to) const noexcept {
-    const __m256i pair = pairs_[row % 4];
-    _mm_storeu_si128(reinterpret_cast<__m128i*>(to),
-                     row < 4 ? _mm256_castsi256_si128(pair) : _mm256_extracti128_si256(pair, 1));
+    const Words pair = pairs_[row % 4];
+    store(to, row < 4 ? cpu::low_block(pair) : cpu::high_block(pair));
   }
 
  private:
-  __m256i pairs_[4];  // rows i and i + 4
+  Words pairs_[4];  // rows i and i + 4
 };
 
 // A mask has all bits set in some rows, and none in the others.
 inline Words equal(Words words, std::uint32_t value) noexcept {
   return reinterpret_cast<Words>(words == value);
 }
-inline Words choose(Words mask, Words if_set, Words if_clear) noexcept {
-  return as_words(_mm256_blendv_epi8(as_vector(if_clear), as_vector(if_set), as_vector(mask)));
-}
-// Returns the first two bytes of each word in `first` with the last two of that in `last`.
-inline Words join_halves(Words first, Words last) noexcept {
-  return as_words(_mm256_blend_epi16(as_vector(first), as_vector(last), 0xaa));
-}
-// Shifts each word by its own count; a count above 31 gives 0.
-inline Words shift_right(Words words, Words counts) noexcept {
-  return as_words(_mm256_srlv_epi32(as_vector(words), as_vector(counts)));
-}
 
 // Returns a bit for each row of the mask; any word counts whose highest bit is set.
 inline unsigned rows_of(Words mask) noexcept {
-  return static_cast<unsigned>(_mm256_movemask_ps(_mm256_castsi256_ps(as_vector(mask))));
+  return cpu::top_bits(mask);
 }
 // The reverse.
 inline Words mask_of(unsigned rows) noexcept {
@@ -127,8 +104,7 @@ inline unsigned rows_of_zeros(Words words) noexcept {
 }
 // Returns a bit for each row whose word is that of the first row.
 inline unsigned rows_like_first(Words words) noexcept {
-  const __m256i first = _mm256_broadcastd_epi32(_mm256_castsi256_si128(as_vector(words)));
-  return rows_of(reinterpret_cast<Words>(words == as_words(first)));
+  return rows_of(reinterpret_cast<Words>(words == cpu::repeat_first(words)));
 }
 
 // Returns the words for use one by one. Loading each from memory is cheaper than the extraction
@@ -161,12 +137,11 @@ template <class Row>
 }
 // Stores each pointer plus its number of bytes in `result`.
 inline void advance_rows(std::uint8_t* const* rows, Words bytes, std::uint8_t** result) noexcept {
-  const auto advance = [&](unsigned first, __m128i four) {
-    store(result + first,
-          load<Addresses>(rows + first) + reinterpret_cast<Addresses>(_mm256_cvtepu32_epi64(four)));
+  const auto advance = [&](unsigned first, cpu::Block four) {
+    store(result + first, load<Addresses>(rows + first) + cpu::widen(four));
   };
-  advance(0, _mm256_castsi256_si128(as_vector(bytes)));
-  advance(kAddresses, _mm256_extracti128_si256(as_vector(bytes), 1));
+  advance(0, cpu::low_block(bytes));
+  advance(kAddresses, cpu::high_block(bytes));
 }
 
 // Makes each word of four of its own bytes, which are given by their positions.
@@ -175,7 +150,7 @@ template <std::uint8_t... kFrom>
 inline Words pick_bytes(Words words) noexcept {
   constexpr std::uint32_t kFirst = word_of(kFrom...);
   constexpr Words kOrder = Words{0, 4, 8, 12, 0, 4, 8, 12} * word_of(1, 1, 1, 1) + kFirst;
-  return as_words(_mm256_shuffle_epi8(as_vector(words), as_vector(kOrder)));
+  return cpu::shuffle_bytes(words, kOrder);
 }
 template <std::uint8_t kAt>
 inline Words byte_at(Words words) noexcept {
@@ -190,20 +165,12 @@ inline Words big16(Words words) noexcept {
 inline Words to_last_big16(Words numbers) noexcept {
   return pick_bytes<kZeroByte, kZeroByte, 1, 0>(numbers);
 }
-inline std::uint32_t sum_of(Words words) noexcept {
-  const __m256i all = as_vector(words);
-  __m128i sum = _mm_add_epi32(_mm256_castsi256_si128(all), _mm256_extracti128_si256(all, 1));
-  sum = _mm_add_epi32(sum, _mm_shuffle_epi32(sum, 0x4e));
-  sum = _mm_add_epi32(sum, _mm_shuffle_epi32(sum, 0xb1));
-  return static_cast<std::uint32_t>(_mm_cvtsi128_si32(sum));
-}
 
 // Sums for internet checksums (RFC 1071): add_halves() of all words that a checksum covers, added
 // together, then folded to 16 bits. The result is 0 only if all words are 0.
 inline Words add_halves(Words words) noexcept {
   // The instruction takes signed halves, so each is lowered by 2^15 first.
-  const __m256i sums = _mm256_madd_epi16(as_vector(words ^ 0x80008000U), _mm256_set1_epi16(1));
-  return as_words(sums) + 0x10000;
+  return cpu::multiply_halves(words ^ 0x80008000U, Words{} + 0x00010001) + 0x10000;
 }
 inline Words add_halves(const Columns& columns) noexcept {
   return add_halves(columns.at[0]) + add_halves(columns.at[1]) + add_halves(columns.at[2]) +

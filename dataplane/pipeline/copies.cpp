@@ -30,11 +30,12 @@ Target target_of(const Lane& lane, const Burst& burst, const Receiver& to,
                  std::uint16_t udp_bytes) noexcept {
   const MemberTable& members = lane.config.tables->members;
   const Action action = members.at(to.member);
-  const bool same = part_of_id(members.id(to.member)) == to.part_of_id;
-  if (!same || action.kind() != ActionKind::kAdjacency) return {};
+  // The number is from an earlier burst. Unless it is usable, the manager may be writing its id.
+  if (action.kind() != ActionKind::kAdjacency) return {};
+  if (part_of_id(members.id(to.member)) != to.part_of_id) return {};
   const Adjacency* adjacency = next_hop(surroundings(lane, burst), action.index()).adjacency;
-  const bool fits =
-      adjacency != nullptr && ip_bytes(adjacency->family) + udp_bytes <= adjacency->mtu;
+  const bool fits = adjacency != nullptr &&
+                    ip_bytes(adjacency->family) + udp_bytes <= AdjacencyTable::mtu(*adjacency);
   return {fits ? adjacency : nullptr, action.udp_port()};
 }
 

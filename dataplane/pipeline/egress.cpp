@@ -1,6 +1,5 @@
 #include "dataplane/pipeline/egress.hpp"
 
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <rte_ring.h>
 
@@ -8,6 +7,8 @@
 #include <atomic>
 
 #include "dataplane/table/party.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -74,7 +75,7 @@ std::uint64_t sum_bytes(rte_mbuf* const* frames, unsigned n) noexcept {
 
 Egress::Egress(const PortTable& ports, const std::array<PortEgress, kMaxPorts>& ways,
                link::WorkerCounters& counters)
-    : ports_(ports), counters_(counters), tsc_hz_(rte_get_tsc_hz()) {
+    : ports_(ports), counters_(counters), tsc_hz_(cpu::cycles_per_second()) {
   PortChange first;
   first.prepare(ways);
   change(first);
@@ -304,7 +305,7 @@ void Egress::note_offer(unsigned port, unsigned member, bool accepted) noexcept 
   if (accepted) {
     outlet.forget_stall();
   } else {
-    const std::uint64_t now_tsc = rte_rdtsc();
+    const std::uint64_t now_tsc = cpu::cycles();
     const std::uint64_t before_tsc = std::exchange(outlet.refused_tsc, now_tsc);
     if (before_tsc != 0) outlet.stalled_tsc += std::min(now_tsc - before_tsc, tsc_hz_ / 10);
   }
@@ -319,7 +320,7 @@ void Egress::spare_buffers(unsigned port, unsigned member) noexcept {
   constexpr unsigned kCountsPerSecond = 1000;  // counting reads the caches of all cores
   Outlet& outlet = backlog_[port]->outlets()[member];
   if (outlet.queue.size() < kMaxBurst) return;
-  const std::uint64_t now_tsc = rte_rdtsc();
+  const std::uint64_t now_tsc = cpu::cycles();
   if (now_tsc - outlet.pool_counted_tsc < tsc_hz_ / kCountsPerSecond) return;
   outlet.pool_counted_tsc = now_tsc;
   rte_mbuf* next = nullptr;
@@ -363,7 +364,7 @@ void Egress::send_complete(rte_mbuf** frames, unsigned n, bool foreign) noexcept
       ++end;
     const std::uint16_t dpdk_port = frames[i]->port;
     const unsigned port =
-        dpdk_port < kMaxPorts ? ports_.index_of_dpdk_port[dpdk_port] : std::uint32_t{kNoPort};
+        dpdk_port < kMaxPorts ? load_index(ports_.index_of_dpdk_port[dpdk_port]) : kNoPort;
     if (port < kMaxPorts && (usable_ports() >> port & 1) != 0) {
       send_run(port, frames + i, end - i);
     } else {

@@ -100,18 +100,15 @@ class Egress {
     Buffer& buffer = touch(port);
     const unsigned rows = rows_of(mask);
     std::uint32_t count = buffer.count;
-    const auto four = [&](rte_mbuf* const* from, unsigned chosen, __m128 their_tags) {
+    const auto four = [&](rte_mbuf* const* from, unsigned chosen, cpu::Block their_tags) {
       const Packing& packing = kPackings[chosen];
       store(&buffer.frame[count],
-            as_words(_mm256_permutevar8x32_epi32(as_vector(load<Words>(from)),
-                                                 as_vector(load<Words>(&packing.pointers)))));
-      _mm_storeu_ps(reinterpret_cast<float*>(&buffer.tag[count]),
-                    _mm_permutevar_ps(their_tags, load<__m128i>(&packing.words)));
+            cpu::shuffle_words(load<Words>(from), load<Words>(&packing.pointers)));
+      store(&buffer.tag[count], cpu::shuffle_words(their_tags, load<cpu::Block>(&packing.words)));
       count += static_cast<std::uint32_t>(std::popcount(chosen));
     };
-    const __m256 all_tags = _mm256_castsi256_ps(as_vector(tags));
-    four(frames, rows & 15, _mm256_castps256_ps128(all_tags));
-    four(frames + 4, rows >> 4, _mm256_extractf128_ps(all_tags, 1));
+    four(frames, rows & 15, cpu::low_block(tags));
+    four(frames + 4, rows >> 4, cpu::high_block(tags));
     buffer.count = count;
     buffer.bytes += bytes & mask;
   }

@@ -1,12 +1,12 @@
 // The part of Egress that spreads frames over the members of a bond. It calls the members' drivers
 // itself, because the bonding driver does not say which member has refused a frame.
-#include <rte_cycles.h>
 
 #include <array>
 #include <bit>
 #include <utility>
 
 #include "dataplane/pipeline/egress.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 
@@ -62,7 +62,7 @@ void Egress::change_members(unsigned port, MemberSet members) noexcept {
   for (unsigned member = 0; member < count; ++member) {
     Outlet& outlet = outlets[member];
     if (members.is_active(member) && !before.is_active(member))
-      outlet.held_until_tsc = is_congested ? rte_rdtsc() + settle_tsc : 0;
+      outlet.held_until_tsc = is_congested ? cpu::cycles() + settle_tsc : 0;
     std::array<rte_mbuf*, ClassQueue::kLimit> frames;
     const std::uint32_t n = outlet.queue.size();
     for (std::uint32_t i = 0; i < n; ++i)
@@ -78,7 +78,8 @@ void Egress::change_members(unsigned port, MemberSet members) noexcept {
 bool Egress::is_open(unsigned port, unsigned member) noexcept {
   TransmitBacklog& backlog = *backlog_[port];
   Outlet& outlet = backlog.outlets()[member];
-  if (outlet.held_until_tsc != 0 && rte_rdtsc() >= outlet.held_until_tsc) outlet.held_until_tsc = 0;
+  if (outlet.held_until_tsc != 0 && cpu::cycles() >= outlet.held_until_tsc)
+    outlet.held_until_tsc = 0;
   return backlog.members.is_active(member) && outlet.control == nullptr &&
          outlet.held_until_tsc == 0;
 }

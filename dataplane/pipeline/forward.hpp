@@ -133,7 +133,7 @@ template <bool kSpread>
   const Adjacency* const* next_hops = &batch.to.adjacency[first];
   const ActionWords routes(way.actions + first);
   const unsigned at_home = rows_of_zeros((routes.agent ^ in.origins.tenant) >> 16);
-  AdjacencyWords hops(load_columns(next_hops, AdjacencyWords::kAt));
+  AdjacencyWords hops(next_hops);
   WayRows ways;
   if constexpr (kSpread) choose_ways(sets, envelopes, next_hops, routes, hops, ways);
   const Layouts out = hops.layouts();

@@ -67,8 +67,7 @@ Lane::Lane(const PipelineConfig& lane_config, LaneMemory memory)
 void Lane::adopt(const ForwardingState& state) noexcept {
   adopted_state = &state;
   const link::Settings& settings = state.settings;
-  for (std::uint16_t i = 0; i < config.ports->count; ++i)
-    plain_pattern[i] = PlainPattern(reception_of(state, *config.ports, i, 0));
+  ports_with_pattern = 0;
   const std::uint64_t tsc_per_ms = config.tsc_hz / 1000;
   hold_times = {.hold_tsc = settings.hold_ms * tsc_per_ms,
                 .negative_tsc = settings.negative_cache_ms * tsc_per_ms,
@@ -89,6 +88,13 @@ Burst begin_burst(Lane& lane, std::uint16_t port, std::uint64_t now_tsc, Arrival
   burst.trace = tables.trace.load(std::memory_order_acquire);
   if (burst.state != lane.adopted_state) [[unlikely]]
     lane.adopt(*burst.state);
+  // The manager may be describing any port that the workers have not been given yet.
+  if (const std::uint32_t bit = std::uint32_t{1} << port; (lane.ports_with_pattern & bit) == 0)
+      [[unlikely]] {
+    lane.plain_pattern[port] =
+        PlainPattern(reception_of(*burst.state, *lane.config.ports, port, 0));
+    lane.ports_with_pattern |= bit;
+  }
   burst.port = &burst.state->port[port];
   burst.ingress = port;
   burst.trunk = burst.port->role == link::PortRole::kTrunk;

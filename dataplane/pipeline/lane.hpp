@@ -107,6 +107,7 @@ struct Lane {
   // The snapshot whose settings were applied last. Only compared, never dereferenced, because it
   // may have been freed. Reset regularly, because a new snapshot can get the same address.
   const void* adopted_state = nullptr;
+  std::uint32_t ports_with_pattern = 0;  // A port's bit is set while its plain_pattern is valid.
   std::array<PlainPattern, kMaxPorts> plain_pattern;
   NoFrame no_frame;
   NegativeCacheTimes hold_times;
@@ -143,7 +144,8 @@ struct Lane {
 // Returns the index of the port on which a frame was received, or kNoPort if the port table does
 // not contain this port.
 inline std::uint16_t port_of(const Lane& lane, const rte_mbuf& frame) noexcept {
-  return frame.port < kMaxPorts ? lane.config.ports->index_of_dpdk_port[frame.port] : kNoPort;
+  return frame.port < kMaxPorts ? load_index(lane.config.ports->index_of_dpdk_port[frame.port])
+                                : kNoPort;
 }
 
 inline Reception reception_of(const ForwardingState& state, const PortTable& ports,

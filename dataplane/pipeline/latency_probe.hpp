@@ -21,7 +21,7 @@ inline bool is_latency_probe(const std::uint8_t* frame, std::size_t bytes) noexc
 // false if the frame has to be classified.
 inline bool pass_latency_probe(Lane& lane, const Burst& burst, rte_mbuf* frame,
                                const std::uint8_t* start) noexcept {
-  const std::uint16_t to = lane.config.ports->port[burst.ingress].latency_probes_to;
+  const std::uint16_t to = load_index(lane.config.ports->port[burst.ingress].latency_probes_to);
   if (to == kNoPort) [[likely]]
     return false;
   if (frame->nb_segs != 1 || !is_latency_probe(start, frame->data_len)) return false;

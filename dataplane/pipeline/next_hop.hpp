@@ -56,20 +56,20 @@ inline unsigned flow_bucket(const std::uint8_t* envelope, std::uint32_t receiver
 // The same for eight messages.
 [[gnu::always_inline]] inline Words flow_buckets(const std::uint8_t* const* envelopes,
                                                  Words receivers) noexcept {
-  const __m256i factors = as_vector(load<Words>(kFlowFactors.data()));
+  const Words factors = load<Words>(kFlowFactors.data());
   const auto parts = [&](unsigned row) {
     const auto ids = load<Words>(envelopes[row] + offsetof(Envelope, destination));
-    return _mm256_madd_epi16(as_vector(ids), factors);
+    return cpu::multiply_halves(ids, factors);
   };
   // In each half of the result, one word for each of four rows.
   const auto four = [&](unsigned row) {
-    return _mm256_hadd_epi32(_mm256_hadd_epi32(parts(row), parts(row + 1)),
-                             _mm256_hadd_epi32(parts(row + 2), parts(row + 3)));
+    return cpu::add_neighbours(cpu::add_neighbours(parts(row), parts(row + 1)),
+                               cpu::add_neighbours(parts(row + 2), parts(row + 3)));
   };
-  const __m256i first = four(0);
-  const __m256i last = four(4);
-  return bucket_of(receivers + as_words(_mm256_blend_epi32(first, last, 0xf0)) +
-                   as_words(_mm256_permute2x128_si256(first, last, 0x21)));
+  const Words first = four(0);
+  const Words last = four(4);
+  return bucket_of(receivers + cpu::pick_blocks<0, 3>(first, last) +
+                   cpu::pick_blocks<1, 2>(first, last));
 }
 
 }  // namespace sluice::dataplane

@@ -1,6 +1,5 @@
 #include "dataplane/pipeline/pipeline.hpp"
 
-#include <rte_cycles.h>
 #include <rte_ring.h>
 
 #include <algorithm>
@@ -12,6 +11,7 @@
 #include "dataplane/pipeline/port_change.hpp"
 #include "dataplane/pipeline/run.hpp"
 #include "dataplane/pipeline/triage.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -28,9 +28,11 @@ void forget_found(Lane& lane) noexcept {
 }
 
 void process(Lane& lane, std::uint16_t port, rte_mbuf** frames, unsigned n, std::uint64_t now_tsc,
-             Arrival arrival) noexcept {
+             Arrival arrival, Interlude interlude = {}) noexcept {
   const Burst burst = begin_burst(lane, port, now_tsc, arrival);
-  run_burst(lane, burst, frames, n);
+  start_lookups(lane, burst, frames, n);
+  if (interlude.run != nullptr) interlude.run(interlude.argument);
+  run_burst(lane, burst);
   if (burst.released) [[unlikely]]
     forget_found(lane);
   // Content rules do not apply to the copies, so this recursion ends.
@@ -116,8 +118,8 @@ void Pipeline::receive(std::uint16_t port, rte_mbuf** frames, unsigned n,
   send_kept();
 }
 void Pipeline::receive_and_keep(std::uint16_t port, rte_mbuf** frames, unsigned n,
-                                std::uint64_t now_tsc) noexcept {
-  process(*lane_, port, frames, n, now_tsc, Arrival::kQueue);
+                                std::uint64_t now_tsc, Interlude interlude) noexcept {
+  process(*lane_, port, frames, n, now_tsc, Arrival::kQueue, interlude);
 }
 void Pipeline::send_kept() noexcept {
   dataplane::send_kept(*lane_);
@@ -200,7 +202,7 @@ bool Pipeline::drain_egress() noexcept {
   if (lane_->group_copies.idle()) [[likely]]
     return drained;
   send_kept();
-  const std::uint64_t now_tsc = rte_rdtsc();
+  const std::uint64_t now_tsc = cpu::cycles();
   if (lane_->group_copies.go_on(*lane_, now_tsc)) return true;
   rte_mbuf* next = lane_->group_copies.take_waiting();
   process_mixed(*lane_, &next, 1, now_tsc, Arrival::kWaited);

@@ -68,6 +68,13 @@ struct PipelineConfig {
   std::array<PortEgress, kMaxPorts> egress{};
 };
 
+// Work that the caller wants done while the lookups of a burst wait for memory. It may overwrite
+// the array in which the frames were passed, but must not use the pipeline.
+struct Interlude {
+  void (*run)(void* argument) noexcept = nullptr;
+  void* argument = nullptr;
+};
+
 class Pipeline {
  public:
   static Result<std::unique_ptr<Pipeline>> create(const PipelineConfig& config);
@@ -83,8 +90,8 @@ class Pipeline {
   // Like receive(), for a burst that is probably followed by another one at once. Keeps its frames
   // and counts; the next burst sends them while it waits for the tables' memory. So do
   // change_ports(), stop() and, before it makes copies, drain_egress().
-  void receive_and_keep(std::uint16_t port, rte_mbuf** frames, unsigned n,
-                        std::uint64_t now_tsc) noexcept;
+  void receive_and_keep(std::uint16_t port, rte_mbuf** frames, unsigned n, std::uint64_t now_tsc,
+                        Interlude interlude = {}) noexcept;
   void send_kept() noexcept;  // call it if no burst follows
   // Returns whether the next burst will wait for the tables' memory. Otherwise, kept frames only
   // take space in the first-level cache.

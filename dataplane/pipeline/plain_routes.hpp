@@ -18,14 +18,15 @@ namespace sluice::dataplane {
 // Eight actions.
 struct ActionWords {
   [[gnu::always_inline]] explicit ActionWords(const Action* actions) noexcept {
-    const __m256i order = _mm256_setr_epi8(0, 1, 2, 3, 8, 9, 10, 11, 4, 3, 6, 5, 12, 11, 14, 13,  //
-                                           0, 1, 2, 3, 8, 9, 10, 11, 4, 3, 6, 5, 12, 11, 14, 13);
+    constexpr cpu::Block kOrder = {word_of(0, 1, 2, 3), word_of(8, 9, 10, 11), word_of(4, 3, 6, 5),
+                                   word_of(12, 11, 14, 13)};
     const auto four = [&](unsigned row) {
-      return _mm256_shuffle_epi8(
-          _mm256_set_m128i(load<__m128i>(actions + row + 4), load<__m128i>(actions + row)), order);
+      return cpu::shuffle_bytes(
+          cpu::join(load<cpu::Block>(actions + row), load<cpu::Block>(actions + row + 4)),
+          cpu::join(kOrder, kOrder));
     };
-    low = as_words(_mm256_unpacklo_epi64(four(0), four(2)));
-    agent = as_words(_mm256_unpackhi_epi64(four(0), four(2)));
+    low = cpu::zip_low64(four(0), four(2));
+    agent = cpu::zip_high64(four(0), four(2));
   }
 
   // Returns 0 for each action that leads to an adjacency.
@@ -42,11 +43,18 @@ class AdjacencyWords {
  public:
   static constexpr std::size_t kAt = 16;
 
-  // `columns` are those of eight adjacencies at kAt.
-  explicit AdjacencyWords(const Columns& columns) noexcept : columns_(columns) {
-    // As in AdjacencyTable::state(): the content is loaded after the state. The processor keeps
-    // this order, and loads 16 aligned bytes at once.
-    std::atomic_signal_fence(std::memory_order_acquire);
+  // As in AdjacencyTable::state() and port(), the content is loaded after the state, and the ways
+  // are loaded after the port. The fences pair with the release stores of these two fields.
+  [[gnu::always_inline]] explicit AdjacencyWords(const Adjacency* const* lines) noexcept
+      : columns_(load_columns(lines, kAt)) {
+    if constexpr (!cpu::kLoadsBlocksAtOnce) {
+      // The words behind the state may have been read before it, so they are read again.
+      const Words states = columns_.at[0];
+      std::atomic_thread_fence(std::memory_order_acquire);
+      columns_ = load_columns(lines, kAt);
+      columns_.at[0] = states;
+    }
+    std::atomic_thread_fence(std::memory_order_acquire);
   }
 
   // Returns 0 for each adjacency that is up.
@@ -62,8 +70,8 @@ class AdjacencyWords {
   }
   // The same where adjacencies may have several ways; `behind` is WaySets::behind() of the port.
   Words not_on(const WaySets::Numbers& behind, Words six) const noexcept {
-    const Words bits = as_words(
-        _mm256_permutevar8x32_epi32(as_vector(load<Words>(&behind)), as_vector(port() >> 5)));
+    const auto* words = reinterpret_cast<const std::atomic<std::uint32_t>*>(behind.data());
+    const Words bits = cpu::shuffle_words(cpu::load_relaxed<Words>(words), port() >> 5);
     return equal(columns_.at[0] >> 24, 0) | (~shift_right(bits, port() & 31) & 1) |
            ((columns_.at[1] ^ (six & (kIpv4 ^ kIpv6)) ^ kIpv4) & 0xff);
   }

@@ -52,7 +52,7 @@ unsigned over_rate(Lane& lane, const Burst& burst, unsigned rows, Words tenant) 
     rows &= ~same;
     const auto n = static_cast<unsigned>(std::popcount(same));
     const unsigned within = within_rate(lane, burst, static_cast<std::uint16_t>(one), n);
-    if (within != n) over |= _pdep_u32(~0U << within, same);  // all but the first ones
+    if (within != n) over |= cpu::without_lowest(same, within);
   }
   return over;
 }

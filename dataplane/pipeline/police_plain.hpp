@@ -21,7 +21,7 @@ template <class Ingress>
                                                   const Ingress& ingress) noexcept {
   const ActionWords routes(actions);
   const auto lines = in_registers(adjacencies);
-  const AdjacencyWords hosts(load_columns(lines.data(), AdjacencyWords::kAt));
+  const AdjacencyWords hosts(lines.data());
   const Columns address = load_columns(lines.data(), offsetof(Adjacency, destination));
   const Columns& sender = in.origins.source;
   Words wrong = routes.not_adjacency() |

@@ -1,6 +1,6 @@
-// The ports as the pipeline sees them: properties that are fixed at startup, and one bit per port
-// whose link is up. The table is filled in before the workers start; afterwards, the manager thread
-// changes only `up`. All workers read it.
+// The ports as the pipeline sees them: their properties, and one bit per port whose link is up. The
+// manager thread describes a port before it gives the port to the workers (Worker::change_ports).
+// While they use it, only `up`, the MTU, which they do not read, and the indexes of ports change.
 #pragma once
 
 #include <array>
@@ -18,6 +18,14 @@ namespace sluice::dataplane {
 class TransmitPaths;
 
 inline constexpr std::uint16_t kNoPort = UINT16_MAX;
+
+// For the indexes in the table. Relaxed, because a worker uses only ports that it has been given.
+inline std::uint16_t load_index(const std::uint16_t& index) noexcept {
+  return __atomic_load_n(&index, __ATOMIC_RELAXED);
+}
+inline void store_index(std::uint16_t& index, std::uint16_t value) noexcept {
+  std::atomic_ref(index).store(value, std::memory_order_relaxed);
+}
 
 struct PortFacts {
   MacAddress mac{};

@@ -10,12 +10,13 @@
 #include "dataplane/pipeline/lane.hpp"
 #include "dataplane/pipeline/select.hpp"
 #include "sluice/base/bytes.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::dataplane {
 
 // Finds and prefetches the adjacencies of these actions. The kind of an action need not be checked:
-// every action has an index, and every index is inside the table.
+// every action has an index, and every index is inside the table. With many hosts, most of these
+// lines are in no near cache, so prefetch_near() would block the loads that follow.
 inline void find_adjacencies(const Lane& lane, const Action* actions, Ends& ends) noexcept {
   const auto table = reinterpret_cast<std::uintptr_t>(&lane.config.tables->adjacencies.at(0));
   constexpr unsigned kIndexShift = 4;
@@ -32,7 +33,7 @@ inline void find_adjacencies(const Lane& lane, const Action* actions, Ends& ends
     }
     asm("" : : : "memory");  // see in_memory()
     for (std::size_t row = 0; row < kRows; ++row)
-      prefetch_near(lines[row]);
+      prefetch_far(lines[row]);
   }
 }
 
@@ -58,9 +59,9 @@ inline void begin_resolve(Lane& lane, const Burst& burst) noexcept {
     flags |= arrivals->origins.first;
     for (std::size_t row = 0; row < kRows; ++row) {
       static_assert(offsetof(Envelope, source) == offsetof(Envelope, destination) + sizeof(Id));
-      const __m256i ids = as_vector(load<Words>(envelopes[row] + offsetof(Envelope, destination)));
-      store(&batch.to.id[first + row], _mm256_castsi256_si128(ids));
-      store(&batch.from.id[first + row], _mm256_extracti128_si256(ids, 1));
+      const Words ids = load<Words>(envelopes[row] + offsetof(Envelope, destination));
+      store(&batch.to.id[first + row], cpu::low_block(ids));
+      store(&batch.from.id[first + row], cpu::high_block(ids));
     }
   }
   batch.keyed = rows_of_zeros(flags & word_of(0, 0, message_flag::kCapability, 0)) != kAllRows &&

@@ -55,10 +55,10 @@ class Ipv4Headers {
 
   [[gnu::always_inline]] void write(unsigned row, std::uint8_t* envelope,
                                     const Adjacency& line) const noexcept {
-    const __m128i addresses =
-        _mm_unpacklo_epi32(load<__m128i>(&line.source), load<__m128i>(&line.destination));
+    const cpu::Block addresses =
+        cpu::zip_low32(load<cpu::Block>(&line.source), load<cpu::Block>(&line.destination));
     starts_.write(row, envelope + kIpv4At);
-    _mm_storeu_si64(envelope + kIpv4At + offsetof(Ipv4Header, source), addresses);
+    store(envelope + kIpv4At + offsetof(Ipv4Header, source), load<std::uint64_t>(&addresses));
   }
 
  private:

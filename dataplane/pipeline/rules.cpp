@@ -1,7 +1,5 @@
 #include "dataplane/pipeline/rules.hpp"
 
-#include <rte_cycles.h>
-
 #include <algorithm>
 #include <bit>
 
@@ -12,6 +10,7 @@
 #include "dataplane/pipeline/verdicts.hpp"
 #include "dataplane/rules/name_matches.hpp"
 #include "dataplane/rules/scan.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "sluice/wire/content.hpp"
 
 namespace sluice::dataplane {
@@ -274,10 +273,10 @@ void scan_tenant(Lane& lane, const Burst& burst, std::size_t tenant,
       refuse_message(lane.batch, group.message[k], DropReason::kRateLimited);
     return;
   }
-  const std::uint64_t begin = rte_rdtsc();
+  const std::uint64_t begin = cpu::cycles();
   scan_payloads(set, rules, own.scratch.get(), {group.payload.data(), group.count},
                 group.matched.data());
-  account(lane, burst, rules, group, own.scans[tenant], rte_rdtsc() - begin);
+  account(lane, burst, rules, group, own.scans[tenant], cpu::cycles() - begin);
   for (unsigned k = 0; k < group.count; ++k) {
     const unsigned i = group.message[k];
     if (group.matched[k] == kNoRule) continue;

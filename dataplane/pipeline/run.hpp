@@ -46,24 +46,28 @@ inline void send_kept(Lane& lane) noexcept {
   lane.tally.publish(lane.config.counters->port[std::exchange(lane.kept_port, kNoPort)]);
 }
 
-// The look-ups begin before the frames are checked: their first lines load during the checks, and
-// what these lead to while the last burst is sent.
-inline void classify_and_begin_resolve(Lane& lane, const Burst& burst, rte_mbuf** frames,
-                                       unsigned n) noexcept {
+// The lookups begin before the frames are checked. Their first cache lines load during the checks,
+// and during whatever the worker does before it calls run_burst().
+inline void start_lookups(Lane& lane, const Burst& burst, rte_mbuf* const* frames,
+                          unsigned n) noexcept {
   locate_envelopes(lane, burst, frames, n);
   begin_resolve(lane, burst);
   match_frames(lane, burst);
+}
+
+// The second cache lines of the lookups load while the previous burst is sent.
+inline void advance_and_classify(Lane& lane, const Burst& burst) noexcept {
   advance_resolve(lane, burst);
   send_kept(lane);
   classify(lane, burst);
 }
 
-// Leaves the burst's frames and counts to send_kept().
-inline void run_burst(Lane& lane, const Burst& burst, rte_mbuf** frames, unsigned n) noexcept {
-  classify_and_begin_resolve(lane, burst, frames, n);
+// Follows start_lookups(). Leaves the burst's frames and counts to send_kept().
+inline void run_burst(Lane& lane, const Burst& burst) noexcept {
+  advance_and_classify(lane, burst);
   // Every frame that is not for the kernel counts as a message, even if it is too malformed to be
   // recognised as one.
-  const unsigned messages = n - lane.for_host_count;
+  const unsigned messages = lane.batch.count - lane.for_host_count;
   if (!burst.waited) (burst.released ? lane.tally.released : lane.tally.messages) += messages;
   if (burst.hears_routers && lane.batch.messages != 0) note_message(lane, burst);
   if (burst.trace != nullptr) [[unlikely]]

@@ -19,7 +19,7 @@
 #include "dataplane/pipeline/plain_routes.hpp"
 #include "dataplane/pipeline/verdicts.hpp"
 #include "sluice/base/bit_set.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 #include "sluice/wire/content.hpp"
 
 namespace sluice::dataplane {

@@ -1,7 +1,5 @@
 #include "dataplane/pipeline/triage.hpp"
 
-#include <rte_cycles.h>
-
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -12,6 +10,7 @@
 #include "dataplane/pipeline/police.hpp"
 #include "dataplane/pipeline/verdicts.hpp"
 #include "dataplane/table/party.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -111,7 +110,7 @@ class Admission {
     const bool is_control = envelope != nullptr || start.finds_neighbours;
     if (take_place(party_of_source(start), is_control ? kControlRank : kKernelRank)) return true;
     if (const auto message = envelope != nullptr ? message_in(frame) : std::nullopt)
-      excuse_discarded(lane_, state_, *message, lane_.clock.ns(rte_rdtsc()));
+      excuse_discarded(lane_, state_, *message, lane_.clock.ns(cpu::cycles()));
     return false;
   }
 

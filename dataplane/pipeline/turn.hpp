@@ -3,8 +3,6 @@
 // each message. Worker only; created on the main thread.
 #pragma once
 
-#include <immintrin.h>
-
 #include <algorithm>
 #include <array>
 #include <atomic>
@@ -16,8 +14,9 @@
 #include "dataplane/table/node_array.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/cacheline.hpp"
-#include "sluice/base/prefetch.hpp"
 #include "sluice/base/quick_random.hpp"
+#include "sluice/cpu/prefetch.hpp"
+#include "sluice/cpu/vector.hpp"
 #include "sluice/route/worker_caches.hpp"
 
 namespace sluice::dataplane {
@@ -136,6 +135,8 @@ class Turns {
     } else {
       read_rest(turn, range);
     }
+    // Pairs with the release store in GroupSlots::write(), which may have added a member in place.
+    std::atomic_thread_fence(std::memory_order_acquire);
     if (range.count >= Turn::kAhead && slots_->policy(group) == GroupPolicy::kLeast) {
       // Goes on at a random line. Each has the same chance, so that the members in the last one,
       // which may not be full, get as many messages as the others.
@@ -163,11 +164,11 @@ class Turns {
   // Packs a whole cache line of slots into 3 bytes each. The last store overwrites `used`, which is
   // set afterwards.
   void read_line(Turn& turn, std::uint32_t slot) const noexcept {
-    const __m128i order = _mm_setr_epi8(0, 1, 2, 4, 5, 6, 8, 9, 10, 12, 13, 14, -1, -1, -1, -1);
-    const void* line = slots_->slot_line(slot);
+    constexpr cpu::Block kOrder = {0x04020100, 0x09080605, 0x0e0d0c0a, 0xffffffff};
+    const std::atomic<std::uint32_t>* line = slots_->slot_line(slot);
     for (std::size_t i = 0; i < Turn::kAhead / 4; ++i)
       store(reinterpret_cast<std::uint8_t*>(&turn) + 12 * i,
-            _mm_shuffle_epi8(GroupSlots::four_members(line, i), order));
+            cpu::shuffle_bytes(cpu::load_relaxed<cpu::Block>(line + 4 * i), kOrder));
     turn.used = 0;
     turn.position += Turn::kAhead;
   }

@@ -155,10 +155,9 @@ std::uint32_t terms_for(Lane& lane, const Burst& burst, const Envelope& asking) 
   Action route;
   if (burst.routes != nullptr) burst.routes->lookup_burst(&asking.source, 1, &route);
   if (route.kind() != ActionKind::kAdjacency || route.tenant() != asking.tenant.get()) return 0;
-  // Pairs with the release store that published the rules. The MTU is a value by itself.
+  // Pairs with the release store that published the rules.
   const ActiveRules* rules = tables.rules.load(std::memory_order_acquire);
-  std::uint32_t given =
-      __atomic_load_n(&tables.adjacencies.at(route.index()).mtu, __ATOMIC_RELAXED);
+  std::uint32_t given = AdjacencyTable::mtu(tables.adjacencies.at(route.index()));
   if (rules == nullptr || rules->set().has_rules(asking.tenant.raw()) == 0)
     given |= terms::kNoRules;
   const Tenants& tenants = *burst.state->tenants;

@@ -11,15 +11,21 @@ namespace sluice::dataplane {
 
 namespace {
 
-// Copies everything except the state. A worker may be loading the state at the same time, so the
-// state must not be written, not even with the same value.
+// Copies everything except the state. Workers may be reading the address, the port and the MTU,
+// which they use in any state, for example in source guard.
 void copy_but_state(Adjacency& to, const Adjacency& from) noexcept {
-  constexpr std::size_t kBefore = offsetof(Adjacency, state);
-  constexpr std::size_t kAfter = kBefore + sizeof(AdjacencyState);
-  auto* target = reinterpret_cast<std::uint8_t*>(&to);
-  const auto* source = reinterpret_cast<const std::uint8_t*>(&from);
-  std::memcpy(target, source, kBefore);
-  std::memcpy(target + kAfter, source + kAfter, sizeof(Adjacency) - kAfter);
+  // The address belongs to the key, so it changes only in a slot that no worker can reach.
+  if (to.family != from.family) to.family = from.family;
+  if (to.destination != from.destination) to.destination = from.destination;
+  to.l2 = from.l2;
+  to.l2_bytes = from.l2_bytes;
+  to.router_port = from.router_port;
+  to.address_sum = from.address_sum;
+  to.backup = from.backup;
+  to.source = from.source;
+  std::atomic_ref(to.mtu).store(from.mtu, std::memory_order_relaxed);
+  // Release: pairs with the acquire load in port().
+  std::atomic_ref(to.port).store(from.port, std::memory_order_release);
 }
 
 }  // namespace

@@ -57,7 +57,8 @@ class AdjacencyTable {
 
   // For readers. Returns the line of any 20-bit index; an adjacency that was never set has state
   // kFree. Read the state first, because it determines which fields may be used to send: all if
-  // kUp; only `backup` if kDown (an index or kNoIndex); none if kUnresolved or kFree.
+  // kUp; only `backup` if kDown (an index or kNoIndex); none if kUnresolved or kFree. The family,
+  // the destination, port() and mtu() may be read in any state.
   const Adjacency& at(std::uint32_t index) const noexcept { return lines_[index]; }
   static AdjacencyState state(const Adjacency& line) noexcept {
     // Acquire: pairs with the release store of kUp after the content was written.
@@ -68,6 +69,10 @@ class AdjacencyTable {
   static unsigned port(const Adjacency& line) noexcept {
     // Acquire: pairs with the release store in store_port(), after the set of ways was written.
     return std::atomic_ref(const_cast<std::uint8_t&>(line.port)).load(std::memory_order_acquire);
+  }
+  // The MTU may also change while the line is up. Relaxed, because no other data depends on it.
+  static std::uint16_t mtu(const Adjacency& line) noexcept {
+    return __atomic_load_n(&line.mtu, __ATOMIC_RELAXED);
   }
   const WaySets& ways() const noexcept { return ways_; }
 

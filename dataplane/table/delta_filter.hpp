@@ -13,7 +13,7 @@
 #include <utility>
 
 #include "dataplane/table/node_array.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 namespace sluice::dataplane {
 

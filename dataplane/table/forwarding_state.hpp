@@ -5,8 +5,6 @@
 // EAL.
 #pragma once
 
-#include <nmmintrin.h>
-
 #include <array>
 #include <atomic>
 #include <cstddef>
@@ -19,6 +17,7 @@
 #include "dataplane/table/peer_signs.hpp"
 #include "sluice/base/cacheline.hpp"
 #include "sluice/base/ids.hpp"
+#include "sluice/cpu/crc.hpp"
 #include "sluice/link/messages.hpp"
 #include "sluice/link/status.hpp"
 #include "sluice/route/key.hpp"
@@ -61,7 +60,7 @@ class AddressSet {
   static std::size_t hash(const IpAddress& address) noexcept {
     const auto high = load<std::uint64_t>(address.bytes.data());
     const auto low = load<std::uint64_t>(address.bytes.data() + 8);
-    return _mm_crc32_u64(_mm_crc32_u64(0, high), low);
+    return cpu::crc32c_long(cpu::crc32c_long(0, high), low);
   }
   std::size_t find(const IpAddress& address) const noexcept {
     if (cells_.empty()) return kNone;

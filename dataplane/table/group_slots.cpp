@@ -37,7 +37,8 @@ void GroupSlots::publish(std::uint32_t group, const Block& block) noexcept {
   Head& head = memory_.heads[group];
   const std::uint64_t policy = static_cast<std::uint8_t>(block.definition.policy);
   const std::uint64_t rest = std::uint32_t{block.definition.next + 1} | policy << 32;
-  head.rest.store(rest, std::memory_order_relaxed);
+  // Release: pairs with the load in next(), so that workers see the slots of the next group.
+  head.rest.store(rest, std::memory_order_release);
   // Release: pairs with the acquire load in slots().
   head.slots.store(block.first | std::uint64_t{block.count} << 32, std::memory_order_release);
 }
@@ -99,7 +100,8 @@ bool GroupSlots::write(std::uint32_t group, std::uint32_t position,
     const std::uint32_t before = slot.load(std::memory_order_relaxed);
     if (members[i] == kNoIndex || members[i] == before) continue;
     if (members[i] != kNobody) members_.reference(members[i]);
-    slot.store(members[i], std::memory_order_relaxed);
+    // Release: pairs with member() and Turns::refill(), so that workers see the member's action.
+    slot.store(members[i], std::memory_order_release);
     if (before != kNobody) left[count++] = before;
   }
   block.written = std::max(block.written, position + static_cast<std::uint32_t>(used));

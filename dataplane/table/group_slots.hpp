@@ -10,8 +10,6 @@
 // new version.
 #pragma once
 
-#include <immintrin.h>
-
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
@@ -25,7 +23,6 @@
 #include "dataplane/table/readers.hpp"
 #include "dataplane/table/slot_map.hpp"
 #include "dataplane/table/slot_memory.hpp"
-#include "dataplane/table/unseen_by_tsan.hpp"
 #include "sluice/base/ids.hpp"
 #include "sluice/route/group.hpp"
 
@@ -60,7 +57,8 @@ class GroupSlots {
     return {static_cast<std::uint32_t>(bits), static_cast<std::uint32_t>(bits >> 32)};
   }
   std::uint32_t next(std::uint32_t group) const noexcept {  // or kNoIndex
-    return static_cast<std::uint32_t>(memory_.heads[group].rest.load(std::memory_order_relaxed)) -
+    // Acquire: pairs with the release store in publish(), so that the next group has its slots.
+    return static_cast<std::uint32_t>(memory_.heads[group].rest.load(std::memory_order_acquire)) -
            1;
   }
   GroupPolicy policy(std::uint32_t group) const noexcept {
@@ -76,11 +74,8 @@ class GroupSlots {
   const std::atomic<std::uint32_t>* versions() const noexcept { return &memory_.versions[0]; }
   // Returns the number of a member, or kNobody.
   std::uint32_t member(std::uint32_t slot) const noexcept {
-    return memory_.slots[slot].load(std::memory_order_relaxed);
-  }
-  // Returns slots 4 i to 4 i + 3 of a slot_line(). x86 loads each aligned slot atomically.
-  SLUICE_UNSEEN_BY_TSAN static __m128i four_members(const void* line, std::size_t i) noexcept {
-    return _mm_loadu_si128(static_cast<const __m128i*>(line) + i);
+    // Acquire: pairs with the release store in write(), so that the member has its action.
+    return memory_.slots[slot].load(std::memory_order_acquire);
   }
   // For prefetching, and for loops.
   const Head* heads() const noexcept { return &memory_.heads[0]; }

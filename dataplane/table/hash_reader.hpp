@@ -1,5 +1,5 @@
 // Looks up ids in an rte_hash by reading its buckets directly. The library's bulk lookup is built
-// for any x86 and reads both buckets of every id. This one compares the signatures of a bucket with
+// for any CPU and reads both buckets of every id. This one compares the signatures of a bucket with
 // one instruction, and reads the second bucket of an id only if the first has no match. Writes
 // still go through the library.
 //
@@ -9,7 +9,7 @@
 // lookup is used. Any thread may read, under the rules of route_table.hpp.
 #pragma once
 
-#include <immintrin.h>
+#include <rte_config.h>
 
 #include <array>
 #include <bit>
@@ -20,7 +20,8 @@
 #include "dataplane/table/unseen_by_tsan.hpp"
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/ids.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
+#include "sluice/cpu/vector.hpp"
 #include "sluice/route/action.hpp"
 
 struct rte_hash;
@@ -86,14 +87,14 @@ class HashReader {
 
   // An entry as the library stores it. Entry 0 is never used and always zero; index 0 means that
   // the place is empty.
-  struct alignas(64) Bucket {
+  struct alignas(RTE_CACHE_LINE_SIZE) Bucket {
     std::uint16_t signature[kEntriesPerBucket];
     // The last element overlays the library's unused flags, which stay 0; attach() checks this.
     // first_match() reads it if no signature matches.
     std::uint32_t index[kEntriesPerBucket + 1];
     void* next;
   };
-  static_assert(sizeof(Bucket) == 64);
+  static_assert(sizeof(Bucket) == RTE_CACHE_LINE_SIZE);
   struct Entry {
     std::uint64_t value;
     Id key;
@@ -112,16 +113,15 @@ class HashReader {
   // Returns two set bits for each place of the bucket that has the signature of this hash. `hash`
   // is a reference, so that its upper half is broadcast from memory.
   static unsigned matches(const Bucket& bucket, const std::uint32_t& hash) noexcept {
-    const __m128i have = _mm_load_si128(reinterpret_cast<const __m128i*>(bucket.signature));
-    const __m128i want =
-        _mm_set1_epi16(load<std::int16_t>(reinterpret_cast<const std::uint8_t*>(&hash) + 2));
-    return static_cast<unsigned>(_mm_movemask_epi8(_mm_cmpeq_epi16(have, want)));
+    return cpu::equal_halves(cpu::load_block(bucket.signature),
+                             load<std::int16_t>(reinterpret_cast<const std::uint8_t*>(&hash) + 2));
   }
   // Returns the index at the first match, or 0 if there is none or the place is empty. Acquire:
   // pairs with the library's release store of the index, which follows the stores of key, value and
   // signature.
   static std::uint32_t first_match(const Bucket& bucket, const std::uint32_t& hash) noexcept {
-    const std::size_t twice_place = _tzcnt_u64(matches(bucket, hash) | 1U << 2 * kEntriesPerBucket);
+    const auto twice_place = static_cast<std::size_t>(
+        std::countr_zero(std::uint64_t{matches(bucket, hash) | 1U << 2 * kEntriesPerBucket}));
     const auto* indexes = reinterpret_cast<const std::uint16_t*>(bucket.index);
     return __atomic_load_n(reinterpret_cast<const std::uint32_t*>(indexes + twice_place),
                            __ATOMIC_ACQUIRE);
@@ -129,10 +129,7 @@ class HashReader {
   // The thread sanitizer sees how the library copies a key (memcpy), but not the release store of
   // the index after that, because the library is not built with the sanitizer.
   SLUICE_UNSEEN_BY_TSAN static bool same(const Id& a, const Id& b) noexcept {
-    const __m128i left = _mm_loadu_si128(reinterpret_cast<const __m128i*>(a.bytes.data()));
-    const __m128i right = _mm_loadu_si128(reinterpret_cast<const __m128i*>(b.bytes.data()));
-    const __m128i difference = _mm_xor_si128(left, right);
-    return _mm_testz_si128(difference, difference) != 0;
+    return cpu::is_zero(cpu::load_block(&a) ^ cpu::load_block(&b));
   }
   // Returns the value of the entry, or 0 if the entry belongs to another id. Acquire: pairs with
   // the release store with which the library replaces a value.

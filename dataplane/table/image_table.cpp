@@ -1,8 +1,8 @@
 #include "dataplane/table/image_table.hpp"
 
-#include <immintrin.h>
-
 #include <cassert>
+
+#include "sluice/cpu/vector.hpp"
 
 namespace sluice::dataplane {
 
@@ -31,11 +31,8 @@ Result<std::unique_ptr<const ImageTable>> ImageTable::create(std::shared_ptr<Loa
 // some pilot, too.
 void ImageTable::locate(const index::PhfView& phf, const Hashes& hashes, unsigned n,
                         Located& located) noexcept {
-  using Four = std::uint64_t __attribute__((vector_size(32)));
-  const auto times = [](Four a, Four b) {  // of the low halves
-    return reinterpret_cast<Four>(
-        _mm256_mul_epu32(reinterpret_cast<__m256i>(a), reinterpret_cast<__m256i>(b)));
-  };
+  using Four = cpu::Longs;
+  const auto times = [](Four a, Four b) { return cpu::multiply_low_words(a, b); };
   const Four parts = Four{} + phf.geometry().parts;
   const Four buckets = Four{} + phf.geometry().buckets;
   for (std::size_t i = 0; i < n; i += 4) {

@@ -15,7 +15,7 @@
 #include "dataplane/table/readers.hpp"
 #include "dataplane/table/slot_map.hpp"
 #include "sluice/base/ids.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 #include "sluice/route/action.hpp"
 
 namespace sluice::dataplane {

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "sluice/base/table_memory.hpp"
+#include "sluice/cpu/memory.hpp"
 
 namespace sluice::dataplane {
 
@@ -31,8 +32,8 @@ Result<void*> map_on_node(std::size_t bytes, int numa_node) {
 }
 
 void populate(void* memory, std::size_t bytes) noexcept {
-  constexpr std::size_t kPageBytes = 4096;
-  for (std::size_t at = 0; at < bytes; at += kPageBytes)
+  const std::size_t page = cpu::page_bytes();
+  for (std::size_t at = 0; at < bytes; at += page)
     static_cast<char*>(memory)[at] = 0;
 }
 

@@ -8,6 +8,7 @@
 #include <rte_rcu_qsbr.h>
 
 #include <array>
+#include <atomic>
 #include <cstdint>
 #include <memory>
 
@@ -31,14 +32,25 @@ class Readers {
     offline(index);
     rte_rcu_qsbr_thread_unregister(state_.get(), index);
   }
-  void online(unsigned index) noexcept { rte_rcu_qsbr_thread_online(state_.get(), index); }
+  void online(unsigned index) noexcept {
+    // DPDK replaces the value of offline() with a relaxed store, and the writer may load only the
+    // new value. The fence makes that store pair with the acquire load in passed().
+    std::atomic_thread_fence(std::memory_order_release);
+    rte_rcu_qsbr_thread_online(state_.get(), index);
+  }
   void offline(unsigned index) noexcept { rte_rcu_qsbr_thread_offline(state_.get(), index); }
   // Reports that the reader is quiescent: after this call, it must not use anything that it read
   // before.
   void quiescent(unsigned index) noexcept { rte_rcu_qsbr_quiescent(state_.get(), index); }
 
   // The writer calls these functions, which never wait.
-  Token start() noexcept { return rte_rcu_qsbr_start(state_.get()); }
+  Token start() noexcept {
+    const Token token = rte_rcu_qsbr_start(state_.get());
+    // Pairs with DPDK's fence in online(): either the writer sees that the reader is online, or the
+    // reader sees what the writer has changed. DPDK's increment of the token only releases.
+    rte_atomic_thread_fence(__ATOMIC_SEQ_CST);
+    return token;
+  }
   bool passed(Token token) noexcept { return rte_rcu_qsbr_check(state_.get(), token, false) == 1; }
   // Returns the newest token that the reader has seen, or 0 while it is offline.
   Token acknowledged(unsigned index) const noexcept;

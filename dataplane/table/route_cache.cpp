@@ -8,13 +8,11 @@ namespace {
 
 // Returns a bit for each of n actions that is empty.
 std::uint64_t find_empty(const Action* actions, std::size_t n) noexcept {
-  constexpr std::size_t kInVector = sizeof(__m256i) / sizeof(Action);
+  constexpr std::size_t kInVector = sizeof(cpu::Longs) / sizeof(Action);
   std::uint64_t empty = 0;
   std::size_t i = 0;
-  for (; i + kInVector <= n; i += kInVector) {
-    const __m256i zero = _mm256_cmpeq_epi64(load<__m256i>(actions + i), _mm256_setzero_si256());
-    empty |= static_cast<std::uint64_t>(_mm256_movemask_pd(_mm256_castsi256_pd(zero))) << i;
-  }
+  for (; i + kInVector <= n; i += kInVector)
+    empty |= std::uint64_t{cpu::equal_longs(load<cpu::Longs>(actions + i), cpu::Longs{})} << i;
   for (; i < n; ++i)
     empty |= std::uint64_t{actions[i].bits() == 0} << i;
   return empty;
@@ -52,7 +50,7 @@ void RouteCache::InTables::scatter(const Routes& routes, Action* out) const noex
 
 void RouteCache::advance_cached(const Routes& routes, const Id* ids, Lookup& lookup,
                                 std::uint64_t expected, Action* out) const noexcept {
-  const __m256i salt = salt_vector();
+  const cpu::Longs salt = salt_vector();
   // Stays only if every id is found: the kinds that are kept have this bit in common.
   std::uint64_t all = std::to_underlying(ActionKind::kAdjacency);
   static_assert(
@@ -97,13 +95,11 @@ bool RouteCache::finish_cached(const Routes& routes, const Id* ids, Lookup& look
 
 void RouteCache::keep(const Id& id, Action action) noexcept {
   Set& set = sets_[set_of(RouteChanges::part_of(id))];
-  const __m256i salt = salt_vector();
+  const cpu::Longs salt = salt_vector();
   if (find(set, id, salt) != 0) return;  // the burst has several messages for this agent
   static_assert(kWays == 2);
   const unsigned way = set.action[0] == 0 ? 0 : set.action[1] == 0 ? 1 : next_way_++ % kWays;
-  const __m128i bytes = _mm_loadu_si128(reinterpret_cast<const __m128i*>(id.bytes.data()));
-  _mm_storeu_si128(reinterpret_cast<__m128i*>(set.id[way].bytes.data()),
-                   _mm_xor_si128(bytes, _mm256_castsi256_si128(salt)));
+  store(&set.id[way], load<cpu::Block>(&id) ^ cpu::low_block(reinterpret_cast<cpu::Words>(salt)));
   set.action[way] = action.bits();
 }
 

@@ -7,8 +7,6 @@
 // created on the main thread.
 #pragma once
 
-#include <immintrin.h>
-
 #include <array>
 #include <bit>
 #include <cstdint>
@@ -18,10 +16,12 @@
 #include "dataplane/table/route_changes.hpp"
 #include "dataplane/table/routes.hpp"
 #include "sluice/base/bit_set.hpp"
+#include "sluice/base/bytes.hpp"
 #include "sluice/base/cacheline.hpp"
 #include "sluice/base/ids.hpp"
-#include "sluice/base/prefetch.hpp"
 #include "sluice/base/scratch.hpp"
+#include "sluice/cpu/prefetch.hpp"
+#include "sluice/cpu/vector.hpp"
 #include "sluice/route/worker_caches.hpp"
 
 namespace sluice::dataplane {
@@ -173,19 +173,15 @@ class RouteCache {
 
   // With these bits, the set's offset in bytes needs no shift.
   static std::size_t set_of(std::uint32_t part) noexcept { return part / sizeof(Set) % kSets; }
-  __m256i salt_vector() const noexcept { return _mm256_set1_epi64x(static_cast<long long>(salt_)); }
+  cpu::Longs salt_vector() const noexcept { return cpu::Longs{} + salt_; }
 
   // Returns the bits of the action, or 0.
-  static std::uint64_t find(const Set& set, const Id& id, __m256i salt) noexcept {
+  static std::uint64_t find(const Set& set, const Id& id, cpu::Longs salt) noexcept {
     // Position of the action, by which halves of the two ids are equal.
     static constexpr std::array<std::uint8_t, 16> kAction = {2, 2, 2, 0, 2, 2, 2, 0,
                                                              2, 2, 2, 0, 1, 1, 1, 0};
-    const __m128i wanted = _mm_loadu_si128(reinterpret_cast<const __m128i*>(id.bytes.data()));
-    const __m256i twice = _mm256_xor_si256(_mm256_broadcastsi128_si256(wanted), salt);
-    const __m256i have = _mm256_load_si256(reinterpret_cast<const __m256i*>(set.id.data()));
-    const __m256i same = _mm256_cmpeq_epi64(have, twice);
-    const auto halves = static_cast<unsigned>(_mm256_movemask_pd(_mm256_castsi256_pd(same)));
-    return set.action[kAction[halves]];
+    const auto wanted = reinterpret_cast<cpu::Longs>(cpu::twice(load<cpu::Block>(&id))) ^ salt;
+    return set.action[kAction[cpu::equal_longs(load<cpu::Longs>(&set.id), wanted)]];
   }
   bool finish_cached(const Routes& routes, const Id* ids, Lookup& lookup, std::uint64_t needed,
                      Action* out) noexcept;

@@ -5,8 +5,6 @@
 // was read from the tables.
 #pragma once
 
-#include <nmmintrin.h>
-
 #include <array>
 #include <atomic>
 #include <cstdint>
@@ -14,6 +12,7 @@
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/cacheline.hpp"
 #include "sluice/base/ids.hpp"
+#include "sluice/cpu/crc.hpp"
 
 namespace sluice::dataplane {
 
@@ -26,7 +25,7 @@ class RouteChanges {
   static std::uint32_t part_of(const Id& id) noexcept {
     const auto first = load<std::uint64_t>(id.bytes.data());
     const auto last = load<std::uint64_t>(id.bytes.data() + 8);
-    return static_cast<std::uint32_t>(_mm_crc32_u64(_mm_crc32_u64(0, first), last));
+    return static_cast<std::uint32_t>(cpu::crc32c_long(cpu::crc32c_long(0, first), last));
   }
 
   // For the manager thread. Records a change of the id's route. Release: pairs with the acquire

@@ -21,9 +21,10 @@ static_assert(sizeof(void*) == sizeof(Action),
 namespace {
 
 constexpr std::size_t kBucketEntries = 8;
-constexpr std::size_t kBucketBytes = 64;
+constexpr std::size_t kBucketBytes = RTE_CACHE_LINE_SIZE;
 constexpr std::size_t kKeySlotBytes = 32;  // value, key, padding
-constexpr std::size_t kFixedBytes = 2048;  // rte_hash itself, counters, heap headers
+constexpr std::size_t kFixedBytes =
+    32 * RTE_CACHE_LINE_SIZE;  // rte_hash itself, counters, heap headers
 
 // The smallest number of places in the buckets. In a smaller cuckoo table, so many ids could share
 // the same two buckets that these could not hold all of them; from this size on, that does not

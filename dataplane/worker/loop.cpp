@@ -1,6 +1,5 @@
 #include "dataplane/worker/loop.hpp"
 
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <rte_ring.h>
 
@@ -9,6 +8,7 @@
 #include <utility>
 
 #include "sluice/base/clock.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -21,7 +21,7 @@ unsigned take(rte_ring* ring, rte_mbuf** frames, unsigned n) noexcept {
 }  // namespace
 
 Worker::Loop::Polled::Polled(const WorkerContext& context)
-    : receiver(context, [] { return rte_rdtsc(); }),
+    : receiver(context, [] { return cpu::cycles(); }),
       dispatched(context.rings.dispatch_in),
       passed(context.rings.transmit_in),
       idler(std::make_unique<Idler>(context)) {
@@ -70,10 +70,10 @@ void Worker::Loop::run(const std::atomic<bool>& stop) noexcept {
   Readers& readers = context_.tables->readers;
   readers.add(context_.index);
   readers.online(context_.index);
-  housekeep(rte_rdtsc());
+  housekeep(cpu::cycles());
   // Relaxed: no other data depends on the flag.
   while (!stop.load(std::memory_order_relaxed)) {
-    const std::uint64_t now_tsc = rte_rdtsc();
+    const std::uint64_t now_tsc = cpu::cycles();
     account(now_tsc);
     const unsigned work = poll(now_tsc);
     busy_since_tsc_ = work != 0 ? now_tsc : 0;
@@ -84,7 +84,7 @@ void Worker::Loop::run(const std::atomic<bool>& stop) noexcept {
     if (work != 0) {
       polled_.idler->busy();
     } else if (polled_.idler->step(now_tsc) == Idler::Step::kSleep) {
-      rest(now_tsc);
+      rest(now_tsc, stop);
     }
   }
   finish();
@@ -185,12 +185,14 @@ void Worker::Loop::clear_counters() noexcept {
   longest_tsc_ = 0;
 }
 
-// Sleeps once. After arming the wakers, polls queues and rings a last time, so that anything that
-// arrived in between is not left waiting.
-void Worker::Loop::rest(std::uint64_t now_tsc) noexcept {
+// Sleeps once. After arming the wakers, checks queues, rings and requests a last time, so that
+// anything that arrived in between is not left waiting.
+void Worker::Loop::rest(std::uint64_t now_tsc, const std::atomic<bool>& stop) noexcept {
   Readers& readers = context_.tables->readers;
   polled_.idler->prepare();
-  if (poll(now_tsc) != 0) {
+  // Relaxed: the fence in prepare() pairs with the one in Waker::wake().
+  if (poll(now_tsc) != 0 || offered_.load(std::memory_order_relaxed) != nullptr ||
+      stop.load(std::memory_order_relaxed)) {
     polled_.idler->cancel();
     polled_.idler->busy();
     return;
@@ -206,16 +208,16 @@ void Worker::Loop::rest(std::uint64_t now_tsc) noexcept {
   readers.online(context_.index);
   link::add(counters_.sleeps, 1);
   link::add(counters_.slept_ns, slept_ns);
-  housekeep(rte_rdtsc());
+  housekeep(cpu::cycles());
 }
 
 void Worker::Loop::finish() noexcept {
-  polled_.receiver.flush(*pipeline_, rte_rdtsc());
+  polled_.receiver.flush(*pipeline_, cpu::cycles());
   drain_rings();
   for (unsigned i = 0; i < kFinalDrains && !pipeline_->egress_idle(); ++i)
     pipeline_->drain_egress();
   pipeline_->stop();
-  housekeep(rte_rdtsc());
+  housekeep(cpu::cycles());
 }
 
 void Worker::Loop::drain_rings() noexcept {

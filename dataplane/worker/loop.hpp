@@ -73,7 +73,7 @@ class alignas(kCacheLineBytes) Worker::Loop {
   void housekeep(std::uint64_t now_tsc) noexcept;
   void take_ports(std::uint64_t now_tsc) noexcept;
   void clear_counters() noexcept;
-  void rest(std::uint64_t now_tsc) noexcept;
+  void rest(std::uint64_t now_tsc, const std::atomic<bool>& stop) noexcept;
   void drain_rings() noexcept;
 
   const WorkerContext& context_;

@@ -53,18 +53,11 @@ unsigned Receiver::poll(Pipeline& pipeline, std::uint64_t now_tsc) noexcept {
   unsigned work = 0;
   bool keeps = false;
   for (Queue& queue : queues_) {
-    std::span<rte_mbuf*> frames;
-    if (queue.mode != Mode::kDirect) {
-      frames = take_from_backlog(queue);
-    } else if (frames = {frames_.data(), receive(queue, frames_.data(), burst_)};
-               frames.size() >= full_burst_) {
-      note_full_burst(queue, now_tsc);
-    } else {
-      queue.pause = 0;
-    }
+    const std::span<rte_mbuf*> frames =
+        queue.mode == Mode::kDirect ? take_direct(queue, now_tsc) : take_from_backlog(queue);
     if (frames.empty()) continue;
     work += static_cast<unsigned>(frames.size());
-    keeps = process(pipeline, queue, frames, now_tsc);
+    keeps = process(pipeline, queue, frames, now_tsc, queue.mode == Mode::kDirect);
   }
   if (!keeps) pipeline.send_kept();
   return work;
@@ -81,10 +74,21 @@ inline unsigned Receiver::receive(Queue& queue, rte_mbuf** frames, unsigned most
   return n;
 }
 
+inline std::span<rte_mbuf*> Receiver::take_direct(Queue& queue, std::uint64_t now_tsc) noexcept {
+  const unsigned n = queue.early != 0 ? std::exchange(queue.early, 0)
+                                      : receive(queue, queue.frames.data(), burst_);
+  if (n >= full_burst_) {
+    note_full_burst(queue, now_tsc);
+  } else {
+    queue.pause = 0;
+  }
+  return {queue.frames.data(), n};
+}
+
 // Returns whether the pipeline has kept the frames, which it does only after a full burst, because
-// another one probably follows.
+// another one probably follows. With `may_receive`, that next burst is then received early.
 inline bool Receiver::process(Pipeline& pipeline, Queue& queue, std::span<rte_mbuf*> frames,
-                              std::uint64_t now_tsc) noexcept {
+                              std::uint64_t now_tsc, bool may_receive) noexcept {
   auto own = static_cast<unsigned>(frames.size());
   if (queue.dispatcher) {
     own = queue.dispatcher->spread(pipeline, queue.port, frames.data(), own);
@@ -92,7 +96,12 @@ inline bool Receiver::process(Pipeline& pipeline, Queue& queue, std::span<rte_mb
     if (own == 0) return false;
   }
   if (frames.size() == burst_ && pipeline.gains_from_keeping()) {
-    pipeline.receive_and_keep(queue.port, frames.data(), own, now_tsc);
+    auto receive_early = [&] { queue.early = receive(queue, queue.frames.data(), burst_); };
+    const Interlude interlude{
+        [](void* work) noexcept { (*static_cast<decltype(receive_early)*>(work))(); },
+        &receive_early};
+    pipeline.receive_and_keep(queue.port, frames.data(), own, now_tsc,
+                              may_receive ? interlude : Interlude{});
     return true;
   }
   pipeline.receive(queue.port, frames.data(), own, now_tsc);
@@ -197,13 +206,15 @@ void Receiver::inherit(Receiver& before) noexcept {
 
 void Receiver::flush(Pipeline& pipeline, std::uint64_t now_tsc) noexcept {
   for (Queue& queue : queues_) {
+    if (const unsigned n = std::exchange(queue.early, 0); n != 0)
+      process(pipeline, queue, {queue.frames.data(), n}, now_tsc, false);
     if (queue.mode != Mode::kDirect) queue.mode = Mode::kDraining;
     while (queue.mode != Mode::kDirect) {
       const auto frames = take_from_backlog(queue);
       if (clock_() - now_tsc > tsc_hz_) {
         pipeline.shut_out(frames.data(), static_cast<unsigned>(frames.size()), false);
       } else if (!frames.empty()) {
-        process(pipeline, queue, frames, now_tsc);
+        process(pipeline, queue, frames, now_tsc, false);
       }
     }
   }

@@ -9,7 +9,7 @@
 #include "controlplane/store/overlay/zeroed_memory.hpp"
 #include "perf/index/bench.hpp"
 #include "perf/support/tsc.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::perf {
 namespace {

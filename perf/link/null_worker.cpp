@@ -1,6 +1,5 @@
 #include "perf/link/null_worker.hpp"
 
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <rte_lcore.h>
 #include <sys/eventfd.h>
@@ -11,6 +10,7 @@
 #include "perf/link/bench_ids.hpp"
 #include "perf/support/cpu.hpp"
 #include "perf/support/report.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
 
 namespace sluice::perf {
 
@@ -88,7 +88,7 @@ NullWorker::NullWorker(dataplane::PortTable& ports, dataplane::Tables& tables,
   check(rte_eth_add_rx_callback(0, 0, fill, source_.get()) != nullptr, "no receive callback");
   waker_ = std::make_unique<dataplane::Waker>(::eventfd(0, EFD_NONBLOCK));
   manager_ = std::make_unique<dataplane::Waker>(::eventfd(0, EFD_NONBLOCK));
-  context_.tsc_hz = rte_get_tsc_hz();
+  context_.tsc_hz = cpu::cycles_per_second();
   context_.served.push_back({.port = 0, .rx_queue = 0});
   context_.egress[0].tx_queue = 0;
   context_.ports = &ports;

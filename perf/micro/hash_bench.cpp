@@ -48,7 +48,7 @@ double cycles_per_id(Batch& batch, unsigned burst, std::uint64_t ids, bool fence
   const std::uint64_t bursts = ids / burst;
   const std::uint64_t start = perf::tsc_begin();
   for (std::uint64_t i = 0; i < bursts; ++i) {
-    if (fenced) _mm_lfence();
+    if (fenced) cpu::finish_instructions();
     hash(batch, burst);
     perf::keep(&batch);
   }
@@ -143,7 +143,7 @@ int parse_and_run(int argc, char** argv) {
       ->delimiter(',')
       ->capture_default_str();
   app.add_option("--impl", options.impls, "hashes to measure; all by default")
-      ->check(CLI::IsMember({"scalar", "aesni", "vaes256", "vaes512", "siphash24"}))
+      ->check(CLI::IsMember({"scalar", "aesni", "armv8", "vaes256", "vaes512", "siphash24"}))
       ->delimiter(',');
   app.add_option("--runs", options.runs, "timed runs per figure")
       ->check(CLI::Range(1, 1000))

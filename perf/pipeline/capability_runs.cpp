@@ -1,6 +1,5 @@
 #include "perf/pipeline/capability_runs.hpp"
 
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 
 #include <algorithm>
@@ -19,6 +18,8 @@
 #include "perf/support/stretches.hpp"
 #include "perf/support/tsc.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::perf {
 namespace {
@@ -39,7 +40,7 @@ class Runner {
  public:
   Runner(BenchWorld& world, const MessageMaker& maker, unsigned burst)
       : burst_(burst), source_{.maker = maker, .left = UINT64_MAX}, callback_(source_) {
-    dataplane::PipelineConfig config{.tsc_hz = rte_get_tsc_hz(),
+    dataplane::PipelineConfig config{.tsc_hz = cpu::cycles_per_second(),
                                      .ports = &world.ports(),
                                      .tables = &world.tables(),
                                      .mempool = world.pool(),
@@ -48,7 +49,7 @@ class Runner {
     auto pipeline = dataplane::Pipeline::create(config);
     if (!pipeline) throw std::runtime_error("cannot create the pipeline");
     pipeline_ = std::move(*pipeline);
-    pipeline_->set_clock(rte_rdtsc(), realtime_ns());
+    pipeline_->set_clock(cpu::cycles(), realtime_ns());
   }
 
   // Returns the cycles per message, including its creation; nullopt if another thread ran on this
@@ -60,7 +61,7 @@ class Runner {
     const std::uint64_t begin = tsc_begin();
     for (std::uint64_t done = 0; done < messages;) {
       const unsigned n = rte_eth_rx_burst(0, 0, frames.data(), static_cast<std::uint16_t>(burst_));
-      pipeline_->receive_and_keep(0, frames.data(), n, rte_rdtsc());
+      pipeline_->receive_and_keep(0, frames.data(), n, cpu::cycles());
       pipeline_->drain_egress();
       done += n;
     }

@@ -5,7 +5,6 @@
 // A second run measures the stages, with time stamps between them; it sends each burst at once, so
 // it waits for memory where the worker would send. dpdk-testpmd on the same kind of
 // port is the reference; it runs before and after each run.
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <rte_malloc.h>
 
@@ -33,6 +32,8 @@
 #include "perf/support/report.hpp"
 #include "perf/support/tsc.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -79,7 +80,7 @@ struct Stages {
 
 Stages run_stages(BenchWorld& world, const Setting& setting, std::uint64_t messages) {
   auto counters = std::make_unique<link::WorkerCounters>();
-  PipelineConfig config{.tsc_hz = rte_get_tsc_hz(),
+  PipelineConfig config{.tsc_hz = cpu::cycles_per_second(),
                         .ports = &world.ports(),
                         .tables = &world.tables(),
                         .mempool = world.pool(),
@@ -87,28 +88,29 @@ Stages run_stages(BenchWorld& world, const Setting& setting, std::uint64_t messa
   config.egress[0].tx_queue = 0;
   auto memory = LaneMemory::allocate(config);
   auto lane = std::make_unique<Lane>(config, std::move(*memory));
-  lane->clock.set(rte_rdtsc(), realtime_ns());
+  lane->clock.set(cpu::cycles(), realtime_ns());
   perf::MessageSource source{.maker = maker_for(setting), .left = messages};
   const perf::ReceiveCallback callback(source);
   std::array<rte_mbuf*, kMaxBurst> frames;
   std::array<std::uint64_t, 5> sum{};
   std::uint64_t received = 0;
   while (received < messages) {
-    const std::uint64_t t0 = rte_rdtsc();
+    const std::uint64_t t0 = cpu::cycles();
     const unsigned n =
         rte_eth_rx_burst(0, 0, frames.data(), static_cast<std::uint16_t>(setting.burst));
-    const std::uint64_t t1 = rte_rdtsc();
+    const std::uint64_t t1 = cpu::cycles();
     const Burst burst = begin_burst(*lane, 0, t1, Arrival::kQueue);
-    classify_and_begin_resolve(*lane, burst, frames.data(), n);
-    const std::uint64_t t2 = rte_rdtsc();
+    start_lookups(*lane, burst, frames.data(), n);
+    advance_and_classify(*lane, burst);
+    const std::uint64_t t2 = cpu::cycles();
     finish_resolve(*lane, burst);
     follow_routes(*lane, burst);
-    const std::uint64_t t3 = rte_rdtsc();
+    const std::uint64_t t3 = cpu::cycles();
     police_rewrite_egress(*lane, burst);
-    const std::uint64_t t4 = rte_rdtsc();
+    const std::uint64_t t4 = cpu::cycles();
     lane->egress.flush(lane->tally);
     lane->tally.publish(counters->port[0]);
-    const std::uint64_t t5 = rte_rdtsc();
+    const std::uint64_t t5 = cpu::cycles();
     const std::array<std::uint64_t, 5> took = {t1 - t0, t2 - t1, t3 - t2, t4 - t3, t5 - t4};
     for (std::size_t i = 0; i < took.size(); ++i)
       sum[i] += took[i];
@@ -123,7 +125,7 @@ Stages run_stages(BenchWorld& world, const Setting& setting, std::uint64_t messa
 // Returns the cycles in which an overloaded worker refuses a message and frees its buffer.
 double run_discarding(BenchWorld& world, const Setting& setting, std::uint64_t messages) {
   auto counters = std::make_unique<link::WorkerCounters>();
-  const auto pipeline = Pipeline::create({.tsc_hz = rte_get_tsc_hz(),
+  const auto pipeline = Pipeline::create({.tsc_hz = cpu::cycles_per_second(),
                                           .ports = &world.ports(),
                                           .tables = &world.tables(),
                                           .mempool = world.pool(),
@@ -138,9 +140,9 @@ double run_discarding(BenchWorld& world, const Setting& setting, std::uint64_t m
   for (std::uint64_t received = 0; received < messages;) {
     const unsigned n =
         rte_eth_rx_burst(0, 0, frames.data(), static_cast<std::uint16_t>(setting.burst));
-    const std::uint64_t start = rte_rdtsc();
+    const std::uint64_t start = cpu::cycles();
     const unsigned kept = (*pipeline)->admit(0, nearly_full, frames.data(), n);
-    cycles += rte_rdtsc() - start;
+    cycles += cpu::cycles() - start;
     rte_pktmbuf_free_bulk(frames.data(), kept);
     received += n;
   }

@@ -2,7 +2,6 @@
 // from the moment when the prober considers the router dead until the first message has left on the
 // new path. All agents are registered at one router, and each has one of many other routers as
 // standby.
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 
 #include <CLI/CLI.hpp>
@@ -19,6 +18,8 @@
 #include "perf/support/cpu.hpp"
 #include "perf/support/report.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::dataplane {
 namespace {
@@ -71,7 +72,7 @@ void measure(const Options& options) {
   BenchWorld world(1, options.agents, false);
   add_standbys(world.tables(), options);
   auto counters = std::make_unique<link::WorkerCounters>();
-  PipelineConfig config{.tsc_hz = rte_get_tsc_hz(),
+  PipelineConfig config{.tsc_hz = cpu::cycles_per_second(),
                         .ports = &world.ports(),
                         .tables = &world.tables(),
                         .mempool = world.pool(),
@@ -79,13 +80,13 @@ void measure(const Options& options) {
   config.egress[0].tx_queue = 0;
   auto pipeline = Pipeline::create(config);
   if (!pipeline) throw std::runtime_error("cannot create the pipeline");
-  (*pipeline)->set_clock(rte_rdtsc(), realtime_ns());
+  (*pipeline)->set_clock(cpu::cycles(), realtime_ns());
   const auto* callback = rte_eth_add_tx_callback(0, 0, note, nullptr);
   perf::MessageMaker maker(options.agents, perf::MessageMaker::Order::kRandom);
   const auto send_one = [&] {
     rte_mbuf* frame = rte_pktmbuf_alloc(world.pool());
     maker.make(reinterpret_cast<std::uint8_t*>(rte_pktmbuf_append(frame, perf::kFrameBytes)));
-    (*pipeline)->receive(0, &frame, 1, rte_rdtsc());
+    (*pipeline)->receive(0, &frame, 1, cpu::cycles());
     return sent_to != perf::host_address(0);
   };
   const std::uint32_t router = world.tables().adjacencies.find(key_of(0)).value();

@@ -1,6 +1,5 @@
 #include "perf/pipeline/worker_run.hpp"
 
-#include <rte_cycles.h>
 #include <rte_ethdev.h>
 #include <rte_malloc.h>
 
@@ -10,6 +9,7 @@
 
 #include "dataplane/obs/malloc_watch.hpp"
 #include "dataplane/pipeline/batch.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
 
 namespace sluice::perf {
 namespace {
@@ -36,7 +36,7 @@ std::uint16_t fill(std::uint16_t, std::uint16_t, rte_mbuf** frames, std::uint16_
 WorkerContext context_for(BenchWorld& world, link::WorkerCounters& counters, unsigned burst) {
   WorkerContext context;
   context.burst = static_cast<std::uint16_t>(burst);
-  context.tsc_hz = rte_get_tsc_hz();
+  context.tsc_hz = cpu::cycles_per_second();
   context.served = {{.port = 0, .rx_queue = 0, .dispatch = false}};
   context.egress[0].tx_queue = 0;
   context.ports = &world.ports();

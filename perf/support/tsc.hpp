@@ -4,28 +4,24 @@
 // 1/tsc_hz().
 #pragma once
 
-#include <x86intrin.h>
-
 #include <cstdint>
 #include <ctime>
 
+#include "sluice/cpu/cycles.hpp"
+
 namespace sluice::perf {
 
-// lfence on both sides: nothing before leaks into the region, nothing inside starts before the
+// Waits on both sides: nothing before leaks into the region, nothing inside starts before the
 // stamp.
 inline std::uint64_t tsc_begin() {
-  _mm_lfence();
-  const std::uint64_t stamp = __rdtsc();
-  _mm_lfence();
+  cpu::finish_instructions();
+  const std::uint64_t stamp = cpu::cycles();
+  cpu::finish_instructions();
   return stamp;
 }
 
-// rdtscp waits until everything before it has executed; the lfence keeps what follows out.
 inline std::uint64_t tsc_end() {
-  unsigned aux = 0;
-  const std::uint64_t stamp = __rdtscp(&aux);
-  _mm_lfence();
-  return stamp;
+  return tsc_begin();
 }
 
 inline std::uint64_t monotonic_ns() {
@@ -40,7 +36,7 @@ inline double tsc_hz() {
   const std::uint64_t start_ns = monotonic_ns();
   const std::uint64_t start_tsc = tsc_begin();
   while (monotonic_ns() - start_ns < 50'000'000U)
-    _mm_pause();
+    cpu::finish_instructions();
   const std::uint64_t end_tsc = tsc_end();
   const std::uint64_t end_ns = monotonic_ns();
   return static_cast<double>(end_tsc - start_tsc) * 1e9 / static_cast<double>(end_ns - start_ns);

@@ -1,10 +1,10 @@
 #include "tests/golden/bounded_nic.hpp"
 
-#include <rte_cycles.h>
-
 #include <algorithm>
 #include <cmath>
 #include <span>
+
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::golden {
 namespace {
@@ -23,7 +23,7 @@ std::uint16_t flow_before(const std::uint8_t* end) {
 }  // namespace
 
 BoundedNic::BoundedNic(World& world, std::uint32_t ring_frames, std::uint64_t discard_ticks)
-    : world_(world), ring_frames_(ring_frames), discard_ticks_(discard_ticks), now_(rte_rdtsc()) {
+    : world_(world), ring_frames_(ring_frames), discard_ticks_(discard_ticks), now_(cpu::cycles()) {
   the_nic = this;
   for (std::uint16_t port = 0; port < kPorts; ++port) {
     struct rte_eth_fp_ops& driver = driver_of(port);

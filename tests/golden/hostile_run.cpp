@@ -5,7 +5,6 @@
 // change meanwhile as a control plane would change them. For a long run use --messages, and another
 // --seed.
 #include <fmt/format.h>
-#include <rte_cycles.h>
 #include <rte_mbuf.h>
 
 #include <CLI/CLI.hpp>
@@ -17,6 +16,7 @@
 #include <stdexcept>
 
 #include "dataplane/pipeline/batch.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "tests/golden/hostile_rules.hpp"
 #include "tests/golden/traffic.hpp"
 #include "tests/support/rounds.hpp"
@@ -44,7 +44,7 @@ class Hostile {
       frames[i] = make_frame(port, rarity);
     received_ += n;
     dataplane::Pipeline& pipeline = world_.pipeline();
-    const std::uint64_t now_tsc = rte_rdtsc();
+    const std::uint64_t now_tsc = cpu::cycles();
     pipeline.set_clock(now_tsc, kNowNs);
     if (random_.one_in(16)) {
       pipeline.receive_released(frames.data(), n, now_tsc);

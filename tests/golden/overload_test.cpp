@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <functional>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -457,6 +458,64 @@ TEST_F(Overload, AStopDoesNotWaitForALongBacklog) {
   receiver->flush(world.pipeline(), before);
   EXPECT_LT(BoundedNic::now() - before, 2 * context.tsc_hz);
   EXPECT_GT(world.worker_counters().port[0].dropped[std::to_underlying(DropReason::kShutdown)], 0U);
+}
+
+// While lookups wait for memory, the receiver takes the next burst before it finishes the present
+// one.
+class EarlyBurst : public Overload {
+ protected:
+  // Makes the route cache rest, with messages whose route it does not keep.
+  EarlyBurst() {
+    constexpr std::uint16_t kGoneTenant = 9;
+    world.set_route(sink_of(kGoneTenant), Action(ActionKind::kUnreachable, 0, 0, kGoneTenant, 1));
+    const std::vector<Bytes> frames(dataplane::kMaxBurst, build(data(kSwitch, kGoneTenant)));
+    for (unsigned i = 0; i < 2048 && !world.pipeline().gains_from_keeping(); ++i)
+      world.receive(0, frames);
+    EXPECT_TRUE(world.pipeline().gains_from_keeping());
+    start(kCostWithoutRules);
+  }
+};
+
+TEST_F(EarlyBurst, IsForwardedByTheNextPoll) {
+  is_on[0] = false;
+  const Flow& flow = send(kQuiet, kTenant, 0);
+  nic->inject(flow, context.burst + 5);
+  EXPECT_EQ(poll(), context.burst);
+  EXPECT_TRUE(nic->is_empty());
+  EXPECT_EQ(poll(), 5U);
+  EXPECT_EQ(flow.lost(), 0U);
+}
+
+TEST_F(EarlyBurst, IsForwardedByAStopThatReceivesNothingMore) {
+  is_on[0] = false;
+  const Flow& flow = send(kQuiet, kTenant, 0);
+  nic->inject(flow, 3 * context.burst);
+  poll();
+  receiver->flush(world.pipeline(), BoundedNic::now());
+  EXPECT_EQ(flow.arrived, 2 * context.burst);
+  EXPECT_FALSE(nic->is_empty());
+}
+
+TEST_F(EarlyBurst, StaysInOrderWithABacklogAndAcrossAChangeOfPorts) {
+  std::vector<const Flow*> flows;
+  for (unsigned i = 0; i < 12; ++i) {
+    flows.push_back(&send(kQuiet, kTenant, 0));
+    nic->inject(*flows.back(), context.burst);
+  }
+  for (unsigned round = 0; round < flows.size(); ++round) {
+    is_on[0] = round == 2 || round == 3;
+    poll();
+    if (round % 4 == 1 && round > 1) {
+      Receiver next(context, BoundedNic::now);
+      next.inherit(*receiver);
+      receiver->flush(world.pipeline(), BoundedNic::now());
+      receiver = std::move(next);
+    }
+    const auto arrived = [](const Flow* flow) { return flow->arrived; };
+    EXPECT_TRUE(std::ranges::is_sorted(flows, std::greater{}, arrived)) << "round " << round;
+  }
+  drain();
+  EXPECT_EQ(flows.back()->lost(), 0U);
 }
 
 }  // namespace

@@ -6,7 +6,6 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
-#include <rte_cycles.h>
 #include <rte_lcore.h>
 #include <sys/mman.h>
 #include <unistd.h>
@@ -23,6 +22,8 @@
 #include <vector>
 
 #include "sluice/base/cacheline.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "tests/golden/row.hpp"
 
 namespace sluice::golden {
@@ -98,14 +99,14 @@ class OneWorker {
       : lcore_(number + 1U), to_(to) {
     dataplane::PipelineConfig config{.worker = number,
                                      .workers = 2,
-                                     .tsc_hz = rte_get_tsc_hz(),
+                                     .tsc_hz = cpu::cycles_per_second(),
                                      .ports = &World::ports(),
                                      .tables = &world.tables(),
                                      .mempool = World::pool(),
                                      .counters = &counters};
     config.egress[to.port].tx_queue = 0;
     pipeline_ = std::move(*dataplane::Pipeline::create(config));
-    pipeline_->set_clock(rte_rdtsc(), kNowNs);
+    pipeline_->set_clock(cpu::cycles(), kNowNs);
   }
   ~OneWorker() { pipeline_->stop(); }
 
@@ -120,10 +121,10 @@ class OneWorker {
       for (rte_mbuf*& frame : frames)
         frame = world.make(0, message);
       if (i + 1 < kBursts) {
-        pipeline_->receive(0, frames.data(), kBurst, rte_rdtsc());
+        pipeline_->receive(0, frames.data(), kBurst, cpu::cycles());
       } else {
         MemoryCopy before_it;
-        pipeline_->receive(0, frames.data(), kBurst, rte_rdtsc());
+        pipeline_->receive(0, frames.data(), kBurst, cpu::cycles());
         lines = before_it.changed();
       }
       world.outputs();

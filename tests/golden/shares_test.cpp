@@ -1,12 +1,13 @@
 // A quiet tenant beside a noisy one, at each queue, ring and limit of a worker.
 #include <gtest/gtest.h>
-#include <rte_cycles.h>
 #include <rte_ring.h>
 
 #include <algorithm>
 #include <memory>
 
 #include "dataplane/worker/element_ring.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "tests/golden/row.hpp"
 
 namespace sluice::golden::shares_test {
@@ -264,7 +265,7 @@ struct SharedRings : Shares {
   }
   void SetUp() override {
     auto made =
-        dataplane::Pipeline::create({.tsc_hz = rte_get_tsc_hz(),
+        dataplane::Pipeline::create({.tsc_hz = cpu::cycles_per_second(),
                                      .ports = &World::ports(),
                                      .tables = &world.tables(),
                                      .mempool = World::pool(),
@@ -282,7 +283,7 @@ struct SharedRings : Shares {
       if (to == other_worker) {
         pipeline->dispatch(0, 1, to.get(), &frame, 1);
       } else {
-        pipeline->receive(0, &frame, 1, rte_rdtsc());
+        pipeline->receive(0, &frame, 1, cpu::cycles());
       }
     }
     return rte_ring_count(to.get()) - before;

@@ -3,7 +3,6 @@
 #include "dataplane/worker/worker.hpp"
 
 #include <gtest/gtest.h>
-#include <rte_cycles.h>
 #include <rte_ring.h>
 #include <sys/eventfd.h>
 #include <unistd.h>
@@ -14,6 +13,7 @@
 #include <thread>
 
 #include "dataplane/obs/malloc_watch.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
 #include "tests/golden/world.hpp"
 
 namespace sluice::golden {
@@ -47,7 +47,7 @@ struct Crew {
       : event_fd(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)), waker(event_fd) {
     context.index = index;
     context.workers = workers;
-    context.tsc_hz = rte_get_tsc_hz();
+    context.tsc_hz = cpu::cycles_per_second();
     context.ports = &World::ports();
     context.tables = &world.tables();
     context.mempool = World::pool();

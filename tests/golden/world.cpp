@@ -1,6 +1,5 @@
 #include "tests/golden/world.hpp"
 
-#include <rte_cycles.h>
 #include <rte_eth_ring.h>
 #include <rte_ethdev.h>
 #include <rte_mbuf.h>
@@ -15,6 +14,8 @@
 #include <cstring>
 
 #include "dataplane/worker/element_ring.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "tests/support/eal.hpp"
 #include "tests/support/image_file.hpp"
 
@@ -244,7 +245,7 @@ World::World() : draft_(first_state()), counters_(std::make_unique<link::WorkerC
 
 void World::connect() {
   Fabric& f = fabric();
-  PipelineConfig config{.tsc_hz = rte_get_tsc_hz(),
+  PipelineConfig config{.tsc_hz = cpu::cycles_per_second(),
                         .seed = 42,
                         .copies = kMostCopies,
                         .ports = &f.ports,
@@ -261,7 +262,7 @@ void World::connect() {
   auto pipeline = Pipeline::create(config);
   require(pipeline.has_value(), "no pipeline");
   pipeline_ = std::move(*pipeline);
-  now_tsc_ = rte_rdtsc();
+  now_tsc_ = cpu::cycles();
   pipeline_->set_clock(now_tsc_, kNowNs);
 }
 
@@ -496,7 +497,7 @@ void World::exhaust_buffers() {
   hoarded_.pop_back();
 }
 void World::advance_ms(std::uint64_t ms) {
-  now_tsc_ += rte_get_tsc_hz() / 1000 * ms;
+  now_tsc_ += cpu::cycles_per_second() / 1000 * ms;
   pipeline_->set_clock(now_tsc_, kNowNs + ms * 1'000'000);
 }
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "sluice/base/ids.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 #include "sluice/index/route_image.hpp"
 #include "sluice/link/object_messages.hpp"
 #include "sluice/route/action.hpp"

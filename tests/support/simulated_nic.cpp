@@ -5,13 +5,17 @@
 //   fails        while this file exists, the NIC fails to start with EIO
 //   broken       while this file exists, the NIC cannot even be configured
 //   fails-once   the next start fails, and removes the file
+//   one-queue    if this file exists at the probe, all frames arrive in the first receive queue
 //   transmitter  limits what the NIC sends; see simulated_transmitter.hpp
 //   mtu, rss-key, receive, link   written by this library, to show the NIC's state
 #define ALLOW_EXPERIMENTAL_API
 #include <dlfcn.h>
+#include <linux/if_packet.h>
+#include <net/if.h>
 #include <rte_dev.h>
 #include <rte_eal.h>
 #include <rte_ethdev.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include <array>
@@ -109,6 +113,23 @@ std::string probe(std::string_view address) {
   if (nic == nullptr) return REAL(function)(__VA_ARGS__)
 
 extern "C" {
+
+// Linux spreads frames over all queues of an AF_PACKET device, even those that a port does not
+// configure. A fanout by a BPF program uses only the first socket as long as it has no program.
+int setsockopt(int socket, int level, int name, const void* value, socklen_t size) noexcept {
+  sockaddr_ll address{};
+  socklen_t length = sizeof(address);
+  std::array<char, IF_NAMESIZE> interface{};
+  if (level != SOL_PACKET || name != PACKET_FANOUT ||
+      ::getsockname(socket, reinterpret_cast<sockaddr*>(&address), &length) != 0 ||
+      ::if_indextoname(static_cast<unsigned>(address.sll_ifindex), interface.data()) == nullptr ||
+      !std::string_view(interface.data()).starts_with("nic") ||
+      ::access(nics.at(static_cast<std::size_t>(interface[3] - '0')).file("one-queue").c_str(),
+               F_OK) != 0)
+    return REAL(setsockopt)(socket, level, name, value, size);
+  const int first_only = (*static_cast<const int*>(value) & 0xffff) | PACKET_FANOUT_CBPF << 16;
+  return REAL(setsockopt)(socket, level, name, &first_only, sizeof(first_only));
+}
 
 int rte_eal_init(int count, char** given) {
   constexpr std::string_view kAllow = "--allow=";

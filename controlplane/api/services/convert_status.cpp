@@ -19,6 +19,7 @@
 #include "controlplane/routing/tables/next_hop_table.hpp"
 #include "controlplane/routing/tables/programmer.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/cpu/memory.hpp"
 
 namespace sluice::controlplane {
 
@@ -31,7 +32,7 @@ std::uint64_t resident_bytes() {
   unsigned long resident = 0;
   const int got = std::fscanf(file, "%lu %lu", &size, &resident);
   std::fclose(file);
-  return got == 2 ? resident * static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE)) : 0;
+  return got == 2 ? resident * cpu::page_bytes() : 0;
 }
 
 std::string link_detail(const LinkInfo& info) {

@@ -6,8 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "config/os/processor.hpp"
 #include "controlplane/cli/loadtest/load_frames.hpp"
-#include "sluice/loadtest/machine.hpp"
 
 namespace sluice::cli::load_run {
 namespace {
@@ -32,7 +32,8 @@ std::string facts_about(const Context& c, const Tested& router, const LoadPlan& 
     text += fmt::format("{}: {}\n", label, printable(fact));
   };
   add("router", fmt::format("{}, Sluice {}, on {}", router.status.router_name(),
-                            router.status.control_plane().version(), loadtest::machine_text()));
+                            router.status.control_plane().version(),
+                            config::describe_processor(config::Machine())));
   add("workers",
       fmt::format("{} on {} {}, {}, {} pages", cores.size(), cores.size() == 1 ? "core" : "cores",
                   fmt::join(cores, ", "), dataplane.adaptive() ? "asleep when idle" : "polling",

@@ -9,6 +9,7 @@
 #include <fstream>
 
 #include "config/os/host_name.hpp"
+#include "config/os/processor.hpp"
 #include "config/os/whole_file.hpp"
 #include "controlplane/cli/router/doctor.hpp"
 #include "controlplane/cli/router/report_secrets.hpp"
@@ -131,7 +132,7 @@ class Reporter {
     std::string text = lines_with(machine.read("/etc/os-release"), {"PRETTY_NAME"});
     add_values("/proc", {"version", "uptime", "loadavg"}, text);
     add_values("/sys/class/dmi/id", {"sys_vendor", "product_name", "bios_version"}, text);
-    text += last_lines(lines_with(machine.read("/proc/cpuinfo"), {"model name"}), 1) + "\n";
+    text += config::describe_processor(machine) + "\n";
     add_values("/sys/devices/system/cpu",
                {"online", "isolated", "smt/active", "cpu0/cpufreq/scaling_governor"}, text);
     text += lines_with(machine.read("/proc/meminfo"), {"MemTotal", "MemAvailable"});
@@ -227,8 +228,8 @@ class Reporter {
   setup::ThisSystem system_;
   std::string file_;
   bool is_valid_ = false;
-  Words kernel_words_{"vfio",   "IOMMU",  "iommu", "DMAR",
-                      "AMD-Vi", "sluice", "dpdk",  "Out of memory"};
+  Words kernel_words_{"vfio", "IOMMU",  "iommu", "DMAR",         "AMD-Vi",
+                      "smmu", "sluice", "dpdk",  "Out of memory"};
   std::string text_;
 };
 

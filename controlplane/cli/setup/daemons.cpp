@@ -64,6 +64,21 @@ std::string Daemons::log_of(std::string_view program) {
   return fmt::format("/var/log/{}.log", program);
 }
 
+Result<pid_t> Daemons::spawn(const Daemon& daemon, const Words& words) {
+  auto pid = system_.spawn(words, log_of(daemon.program));
+  if (pid) spawned_[daemon.program] = *pid;
+  return pid;
+}
+
+Status Daemons::end(const Daemon& daemon) {
+  const auto child = spawned_.extract(daemon.program);
+  if (child && !system_.has_ended(child.mapped())) {
+    if (auto ok = system_.end(child.mapped()); !ok) return ok;
+  }
+  const pid_t holder = holder_of(daemon.lock);
+  return holder == 0 ? Status() : system_.end(holder);
+}
+
 Status Daemons::check() {
   const auto output = system_.run({kDaemons[0].program, "--check", "--config", file_}, seconds(60));
   if (!output) return std::unexpected(output.error());
@@ -93,7 +108,7 @@ Status Daemons::start() {
   std::vector<pid_t> spawned;
   for (const Daemon& daemon : kDaemons) {
     if (has_units_ || holder_of(daemon.lock) != 0) continue;
-    const auto pid = system_.spawn({daemon.program, "--config", file_}, log_of(daemon.program));
+    const auto pid = spawn(daemon, {daemon.program, "--config", file_});
     if (!pid) return std::unexpected(pid.error());
     spawned.push_back(*pid);
   }
@@ -135,9 +150,7 @@ Status Daemons::stop() {
   }
   // Also those that somebody has started by hand: vfio does not let go of a card that is in use.
   for (const Daemon& daemon : kDaemons | std::views::reverse) {
-    const pid_t pid = holder_of(daemon.lock);
-    if (pid == 0) continue;
-    if (auto ok = system_.end(pid); !ok) return ok;
+    if (auto ok = end(daemon); !ok) return ok;
   }
   return {};
 }
@@ -179,8 +192,7 @@ Status Daemons::launch(const Daemon& daemon, std::string_view title, Words words
   const std::string pid_file = fmt::format("{}/{}", run_dir_, daemon.lock);
   words.insert(words.end(), {"--pid-file", pid_file});
   if (has_user(daemon)) words.insert(words.end(), {"--user", daemon.program});
-  const std::string log = log_of(daemon.program);
-  const auto pid = system_.spawn(words, log);
+  const auto pid = spawn(daemon, words);
   if (!pid) return std::unexpected(pid.error());
   // It writes its file once it has started. Trying the lock now could keep it from getting it.
   for (int tries = 0; tries < 1000 && !system_.has_ended(*pid); ++tries) {
@@ -189,7 +201,7 @@ Status Daemons::launch(const Daemon& daemon, std::string_view title, Words words
   }
   return fail(ErrorCode::kUnavailable,
               fmt::format("{} failed to start; its log ends with:\n{}", title,
-                          last_lines(system_.machine().read(log), 4)));
+                          last_lines(system_.machine().read(log_of(daemon.program)), 4)));
 }
 
 Status Daemons::enable_at_boot(const Daemon& daemon) {
@@ -197,8 +209,7 @@ Status Daemons::enable_at_boot(const Daemon& daemon) {
 }
 
 Status Daemons::stop(const Daemon& daemon) {
-  if (const pid_t pid = holder_of(daemon.lock); pid != 0) return system_.end(pid);
-  if (!has_unit(daemon)) return {};
+  if (holder_of(daemon.lock) != 0 || !has_unit(daemon)) return end(daemon);
   return system_.must_run({"systemctl", "disable", "--now", daemon.program});
 }
 

@@ -2,6 +2,7 @@
 // units for this configuration, otherwise directly. One thread.
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "config/config.hpp"
@@ -49,6 +50,9 @@ class Daemons {
   pid_t holder_of(std::string_view lock) const;
   bool has_unit(const Daemon& daemon) const;
   Status launch(const Daemon& daemon, std::string_view title, Words words);
+  Result<pid_t> spawn(const Daemon& daemon, const Words& words);
+  // Ends the process that this object has spawned, and the one that holds the daemon's lock.
+  Status end(const Daemon& daemon);
   Status check();
   Status wait_until_ready(const std::vector<pid_t>& spawned);
   std::string end_of_logs();
@@ -58,6 +62,8 @@ class Daemons {
   std::string run_dir_;
   bool has_units_;
   Words warnings_;
+  // The key is the program. A daemon that is still starting cannot be found by its lock.
+  std::map<std::string, pid_t> spawned_;
 };
 
 }  // namespace sluice::cli::setup

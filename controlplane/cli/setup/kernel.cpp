@@ -127,13 +127,13 @@ Status allow_advertised_route(System& system, const std::string& link) {
 }
 
 Status take_pages(System& system, const config::TakenPages& pages) {
-  const auto file = pages_file(pages.node);
+  const auto file = pages_file(system, pages.node);
   if (number_in(system.line(file)) >= pages.total) return {};
   return system.set(file, std::to_string(pages.total));
 }
 
 Status give_pages_back(System& system, const config::TakenPages& pages) {
-  const auto file = pages_file(pages.node);
+  const auto file = pages_file(system, pages.node);
   const auto now = number_in(system.line(file));
   if (now <= pages.before || pages.total == pages.before) return {};
   // Pages that somebody has added since then stay.

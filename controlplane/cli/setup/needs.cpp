@@ -5,6 +5,7 @@
 
 #include "config/os/device.hpp"
 #include "config/os/lifelines.hpp"
+#include "config/os/processor.hpp"
 #include "config/port_devices.hpp"
 #include "controlplane/cli/setup/drivers.hpp"
 
@@ -186,8 +187,9 @@ class NeedsFinder {
     return refuse(fmt::format(
         "kernel bypass cannot work on {} without an IOMMU, because this kernel's vfio requires one "
         "and the NIC does not work with uio_pci_generic. {}\nFor kernel bypass, use a kernel with "
-        "CONFIG_VFIO_NOIOMMU, or a machine with VT-d or AMD-Vi and the option --boot-loader.{}",
-        card.name, kernel_advice(card),
+        "CONFIG_VFIO_NOIOMMU, or a machine with {}{}.{}",
+        card.name, kernel_advice(card), iommu_.firmware_name,
+        iommu_.kernel_switch.empty() ? "" : " and the option --boot-loader",
         system_.machine().exists("/sys/module/vfio")
             ? ""
             : " If this kernel has that setting, run 'modprobe vfio' so that setup can detect "
@@ -292,7 +294,8 @@ class NeedsFinder {
     return wishes_.no_iommu || before_.no_iommu || system_.machine().vfio_without_iommu();
   }
   bool booted_with_iommu_on() const {
-    return has(split(system_.line("/proc/cmdline"), ' '), "intel_iommu=on");
+    return iommu_.kernel_switch.empty() ||
+           has(split(system_.line("/proc/cmdline"), ' '), iommu_.kernel_switch);
   }
   bool gets_iommu_at_boot() const {
     return !booted_with_iommu_on() && (wishes_.boot_loader || before_.boot_loader);
@@ -313,16 +316,20 @@ class NeedsFinder {
         "  --no-iommu       run without an IOMMU, as is usual in a cloud's virtual machines",
         card.name,
         booted_with_iommu_on()
-            ? "The kernel found no IOMMU: enable VT-d or AMD-Vi in the firmware, or add"
-            : "Add one of\n"
-              "  --boot-loader    enable the IOMMU for the next boot; the firmware must "
-              "have VT-d or AMD-Vi enabled"));
+            ? fmt::format("The kernel found no IOMMU: enable {} in the firmware, or add",
+                          iommu_.firmware_name)
+            : fmt::format(
+                  "Add one of\n"
+                  "  --boot-loader    enable the IOMMU for the next boot; the firmware must "
+                  "have {} enabled",
+                  iommu_.firmware_name)));
   }
 
   const System& system_;
   const Cards& cards_;
   const Wishes& wishes_;
   const config::Taken& before_;
+  const config::IommuSetup iommu_ = config::iommu_setup(system_.machine());
   Needs needs_;
   Words seen_;
 };

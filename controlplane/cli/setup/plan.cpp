@@ -7,6 +7,7 @@
 
 #include "config/gateway.hpp"
 #include "config/load/drop_ins.hpp"
+#include "config/os/processor.hpp"
 #include "controlplane/cli/setup/changes.hpp"
 #include "controlplane/cli/setup/configuration.hpp"
 #include "controlplane/cli/setup/jobs.hpp"
@@ -143,7 +144,7 @@ class Planner {
   Status add_boot_loader() {
     const config::CoreSet workers(next_.config.dataplane.workers.begin(),
                                   next_.config.dataplane.workers.end());
-    std::string words = "intel_iommu=on iommu=pt";  // AMD's IOMMU is on by default
+    std::string words(config::iommu_setup(system_.machine()).boot_parameters);
     if (can_isolate(system_, workers))
       words += fmt::format(" isolcpus={0} nohz_full={0} rcu_nocbs={0}", config::to_string(workers));
     if (!system_.machine().exists("/usr/sbin/update-grub")) {
@@ -162,7 +163,7 @@ class Planner {
   void add_takings() {
     System& system = system_;
     for (const TakenPages& pages : after_.pages) {
-      const auto now = number_in(system.line(pages_file(pages.node)));
+      const auto now = number_in(system.line(pages_file(system, pages.node)));
       const bool is_known = std::ranges::find(before_.pages, pages) != before_.pages.end();
       const bool is_freed =
           !is_known &&

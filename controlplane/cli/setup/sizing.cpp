@@ -120,9 +120,9 @@ bool has_little_memory(const System& system) {
   return memory_mb_of(system) < kSmallMb;
 }
 
-std::string pages_file(std::uint32_t node) {
-  return fmt::format("/sys/devices/system/node/node{}/hugepages/hugepages-2048kB/nr_hugepages",
-                     node);
+std::string pages_file(const System& system, std::uint32_t node) {
+  return system.machine().huge_pages_folder(static_cast<int>(node)) +
+         "/hugepages-2048kB/nr_hugepages";
 }
 
 std::vector<config::TakenPages> choose_pages(const System& system, const config::Config& config,
@@ -141,7 +141,7 @@ std::vector<config::TakenPages> choose_pages(const System& system, const config:
   for (const auto& [number, need_mb] : mb_of_node) {
     const std::uint32_t wanted = dataplanes * ((need_mb + kPageMb - 1) / kPageMb);
     const auto node = static_cast<std::uint32_t>(number);
-    if (!machine.exists(pages_file(node))) continue;
+    if (!machine.exists(pages_file(system, node))) continue;
     const auto known = std::ranges::find(before.pages, node, &config::TakenPages::node);
     if (known != before.pages.end()) {
       pages.push_back(known->wanted == wanted ? *known
@@ -152,7 +152,7 @@ std::vector<config::TakenPages> choose_pages(const System& system, const config:
     std::uint64_t free_mb = 0;
     for (const auto& size : machine.huge_pages(number))
       free_mb = std::max(free_mb, size.bytes * size.free_pages / kMb);
-    const auto present = number_in(system.line(pages_file(node)));
+    const auto present = number_in(system.line(pages_file(system, node)));
     if (is_running && present * kPageMb >= free_mb + need_mb) free_mb += need_mb;
     pages.push_back(
         {node, wanted, present, free_mb >= wanted * kPageMb ? present : present + wanted});

@@ -32,6 +32,7 @@ bool has_little_memory(const System& system);
 // has pages now.
 std::vector<config::TakenPages> choose_pages(const System& system, const config::Config& config,
                                              const config::Taken& before, bool is_running);
-std::string pages_file(std::uint32_t node);  // the number of a node's pages of 2 MiB
+// Returns the file with the number of a node's pages of 2 MiB.
+std::string pages_file(const System& system, std::uint32_t node);
 
 }  // namespace sluice::cli::setup

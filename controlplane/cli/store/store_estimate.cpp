@@ -12,6 +12,7 @@
 #include "controlplane/cli/shell/handlers.hpp"
 #include "controlplane/cli/shell/values.hpp"
 #include "controlplane/store/estimator.hpp"
+#include "sluice/cpu/memory.hpp"
 #include "sluice/route/agent_rates.hpp"
 
 namespace sluice::cli {
@@ -144,10 +145,14 @@ std::string neighbor_lines(const store::RouterSizes& sizes) {
 }
 
 std::string render_yaml(const Plan& plan) {
+  // The sysctl counts the default huge pages, which have up to 512 MiB on arm64.
+  const bool has_sysctl = cpu::page_bytes() == 4096;
   std::string text = fmt::format(
-      "# vm.nr_hugepages = {}  (sysctl; 2 MiB each, for memory-mb{}; add the same number for each "
-      "further NUMA node with workers)\n",
-      plan.sizes.huge_pages, plan.fleet.base ? " and two base segments" : "");
+      "# {} = {}  ({}2 MiB each, for memory-mb{}; add the same number for each further NUMA node "
+      "with workers)\n",
+      has_sysctl ? "vm.nr_hugepages" : "/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages",
+      plan.sizes.huge_pages, has_sysctl ? "sysctl; " : "",
+      plan.fleet.base ? " and two base segments" : "");
   text += neighbor_lines(plan.sizes);
   std::string_view section;
   for (const auto& setting : settings_for(plan)) {

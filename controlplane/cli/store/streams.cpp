@@ -13,6 +13,7 @@
 #include "config/os/file_error.hpp"
 #include "controlplane/cli/shell/cli.hpp"
 #include "sluice/base/text_file.hpp"
+#include "sluice/cpu/memory.hpp"
 
 namespace sluice::cli {
 namespace streams {
@@ -32,8 +33,8 @@ UniqueFd open_or_share(const std::string& path, int flags, int standard, std::st
 Result<UniqueFd> keep_in_memory(UniqueFd from, const std::string& name,
                                 bool (*may_be_right)(std::string_view)) {
   constexpr std::size_t kBeginningBytes = 512;
-  const auto memory_bytes = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
-                            static_cast<std::uint64_t>(::sysconf(_SC_PAGESIZE));
+  const auto memory_bytes =
+      static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) * cpu::page_bytes();
   auto input = InputFile::of(std::move(from), name, memory_bytes / 2 >> 20 << 20);
   if (!input) return std::unexpected(input.error());
   UniqueFd copy(::memfd_create("sluice-input", MFD_CLOEXEC));

@@ -9,7 +9,7 @@
 #include <memory>
 #include <vector>
 
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 namespace sluice::controlplane {
 

@@ -21,7 +21,7 @@ void PortLinks::read(const link::StatusRegion& status, std::uint64_t now_ns) {
   const auto ports = std::min<std::size_t>(ports_, kMaxPorts);
   for (std::uint16_t port = 0; port < ports; ++port) {
     const std::uint32_t bit = std::uint32_t{1} << port;
-    const bool up = status.port[port].link_up != 0;
+    const bool up = __atomic_load_n(&status.port[port].link_up, __ATOMIC_RELAXED) != 0;
     if (up) had_link_ |= bit;
     if (up || !is_new || (had_link_ & bit) != 0) {
       report_(port, up);

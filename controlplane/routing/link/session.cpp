@@ -6,7 +6,7 @@
 #include <cstring>
 
 #include "controlplane/routing/link/validate.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::controlplane {
 

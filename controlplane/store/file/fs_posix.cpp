@@ -21,6 +21,7 @@
 #include "controlplane/store/file/fs.hpp"
 #include "controlplane/store/file/lock_holder.hpp"
 #include "controlplane/store/file/uninterrupted.hpp"
+#include "sluice/cpu/memory.hpp"
 
 namespace sluice::controlplane::store {
 namespace {
@@ -115,10 +116,10 @@ class PosixMapping final : public Mapping {
   }
 
   void advise(Advice advice, std::size_t offset, std::size_t length) const noexcept override {
-    constexpr std::size_t kPage = 4096;
+    const std::size_t page = cpu::page_bytes();
     if (offset >= bytes_.size()) return;
     const std::size_t end = offset + std::min(length, bytes_.size() - offset);
-    offset &= ~(kPage - 1);
+    offset &= ~(page - 1);
     (void)::madvise(static_cast<char*>(address_) + offset, end - offset, flag(advice));
   }
 

@@ -4,13 +4,15 @@
 
 #include <cerrno>
 
+#include "sluice/cpu/memory.hpp"
+
 namespace sluice::controlplane::store {
 
 bool can_read(std::span<const std::uint8_t> bytes) noexcept {
-  constexpr std::uintptr_t kPage = 4096;
+  const std::uintptr_t page = cpu::page_bytes();
   if (bytes.empty()) return true;
   const auto address = reinterpret_cast<std::uintptr_t>(bytes.data());
-  const auto begin = address & ~(kPage - 1);
+  const auto begin = address & ~(page - 1);
   const std::size_t size = address + bytes.size() - begin;
   int result = -1;
   do {

@@ -8,15 +8,15 @@
 // one thread adds keys.
 #pragma once
 
-#include <immintrin.h>
-
 #include <array>
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
 
-#include "sluice/base/prefetch.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/base/bytes.hpp"
+#include "sluice/cpu/aes_key.hpp"
+#include "sluice/cpu/prefetch.hpp"
+#include "sluice/cpu/vector.hpp"
 
 namespace sluice::controlplane::store {
 
@@ -42,15 +42,9 @@ class BlockFilter {
   void prefetch(const Hash128& hash) const noexcept { prefetch_far(block_of(hash)); }
 
   bool passes(const Hash128& hash) const noexcept {
-#ifdef SLUICE_THREAD_SANITIZER  // it cannot see that every word is read atomically
-    return passes_scalar(hash);
-#else
-    const __m256i block = _mm256_loadu_si256(reinterpret_cast<const __m256i*>(block_of(hash)));
-    const __m256i salts = _mm256_loadu_si256(reinterpret_cast<const __m256i*>(kSalts.data()));
-    const __m256i mixed = _mm256_mullo_epi32(_mm256_set1_epi32(static_cast<int>(hash.lo)), salts);
-    const __m256i bits = _mm256_sllv_epi32(_mm256_set1_epi32(1), _mm256_srli_epi32(mixed, 27));
-    return _mm256_testc_si256(block, bits) != 0;
-#endif
+    const cpu::Words mixed = load<cpu::Words>(kSalts.data()) * static_cast<std::uint32_t>(hash.lo);
+    return cpu::has_all_bits(cpu::load_relaxed<cpu::Words>(block_of(hash)), (cpu::Words{} + 1)
+                                                                                << (mixed >> 27));
   }
   // The reference implementation of passes().
   bool passes_scalar(const Hash128& hash) const noexcept {

@@ -13,9 +13,9 @@
 #include <span>
 #include <vector>
 
-#include "sluice/base/prefetch.hpp"
 #include "sluice/base/result.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
+#include "sluice/cpu/prefetch.hpp"
 #include "sluice/index/phf.hpp"
 
 namespace sluice::controlplane::store {

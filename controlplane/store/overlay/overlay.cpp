@@ -136,7 +136,7 @@ void Overlay::apply_number(const Entry& entry) noexcept {
   const auto [slot, known] = slot_of(entry.hash);
   if (known != nullptr) {
     known->sequence.store(entry.sequence, std::memory_order_relaxed);
-    slot->value.store(value, std::memory_order_relaxed);
+    slot->value.store(value, std::memory_order_release);  // pairs with find
     return;
   }
   BlockFilter::add(filter_words_, filter_blocks_, entry.hash);
@@ -181,7 +181,7 @@ void Overlay::apply_element(const Entry& entry, const KeyHasher& hasher) noexcep
   if (known == nullptr) {
     publish(element, element_hash, kElement, node);
   } else {
-    element.node.store(node, std::memory_order_relaxed);  // no reader looks for elements
+    element.node.store(node, std::memory_order_release);  // pairs with slot_of for other keys
   }
   entries_.fetch_add(1, std::memory_order_relaxed);
 }

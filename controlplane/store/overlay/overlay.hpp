@@ -25,7 +25,7 @@
 #include "controlplane/store/filter/block_filter.hpp"
 #include "controlplane/store/key_hash.hpp"
 #include "controlplane/store/overlay/zeroed_memory.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::controlplane::store {
 
@@ -81,7 +81,8 @@ class Overlay {
   bool find(const Hash128& hash, std::uint64_t& value) const noexcept {
     const auto [slot, node] = slot_of(hash);
     if (node == nullptr) return false;
-    value = slot->value.load(std::memory_order_relaxed);
+    // Pairs with apply_number, so that the reader also sees the earlier writes to other keys.
+    value = slot->value.load(std::memory_order_acquire);
     return true;
   }
   // Looks up a key; only in exact form. Returns the newest operation on the key. For a set, `next`

@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "controlplane/store/segment/hash_order.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::controlplane::store {
 namespace {

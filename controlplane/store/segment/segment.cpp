@@ -10,7 +10,7 @@
 
 #include "controlplane/store/file/readable.hpp"
 #include "controlplane/store/segment/segment_source.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::controlplane::store {
 

@@ -3,11 +3,10 @@
 #include <bit>
 
 #include "sluice/wire/flow_port.hpp"
+#include "sluice/wire/terms.hpp"
 
 namespace sluice::dataplane {
 namespace {
-
-constexpr std::size_t kBeyondJumboBytes = 10'000;
 
 // Never returns 0, which marks an empty slot.
 std::uint64_t hash_of_socket(FrameBytes address, Big16 port) noexcept {
@@ -31,7 +30,7 @@ void OffloadPeers::learn(FrameBytes frame) noexcept {
   const bool is_known = slot.load(std::memory_order_relaxed) == hash;
   if (is_known == layout.has_partial_checksum(frame)) return;
   if (is_known) return slot.store(0, std::memory_order_relaxed);
-  if (layout.end > kBeyondJumboBytes) slot.store(hash, std::memory_order_relaxed);
+  if (layout.end > terms::kJoinProofBytes) slot.store(hash, std::memory_order_relaxed);
 }
 
 bool OffloadPeers::accepts(FrameBytes frame, const UdpLayout& layout) const noexcept {

@@ -40,10 +40,10 @@ UdpLayout UdpLayout::of(FrameBytes frame) noexcept {
   return layout;
 }
 
-std::uint16_t UdpLayout::pseudo_header_sum(FrameBytes frame) const noexcept {
+std::uint16_t UdpLayout::pseudo_header_sum(FrameBytes frame, Big16 udp_bytes) const noexcept {
   const FrameBytes both = addresses(frame);
   return checksum_fold(checksum_add(both.data(), both.size()) +
-                       Big16(std::uint16_t{kIpProtocolUdp}).raw() + header(frame).length.raw());
+                       Big16(std::uint16_t{kIpProtocolUdp}).raw() + udp_bytes.raw());
 }
 
 bool UdpLayout::has_partial_checksum(FrameBytes frame) const noexcept {
@@ -52,6 +52,16 @@ bool UdpLayout::has_partial_checksum(FrameBytes frame) const noexcept {
 
 bool UdpLayout::has_valid_checksum(FrameBytes frame) const noexcept {
   return checksum_fold(checksum_add(&frame[udp], end - udp, pseudo_header_sum(frame))) == 0xffff;
+}
+
+bool UdpLayout::has_checksum_for(FrameBytes frame, FrameBytes payload) const noexcept {
+  UdpHeader own = header(frame);
+  own.length = Big16(static_cast<std::uint16_t>(sizeof own + payload.size()));
+  const std::uint16_t partial = pseudo_header_sum(frame, own.length);
+  if (own.checksum.raw() == partial) return true;
+  const std::uint64_t headers = checksum_add(&own, sizeof own, partial);
+  return own.checksum.raw() != 0 &&
+         checksum_fold(checksum_add(payload.data(), payload.size(), headers)) == 0xffff;
 }
 
 void UdpLayout::resize(std::uint8_t* frame, std::size_t payload_bytes,

@@ -45,12 +45,18 @@ struct UdpLayout {
   bool has_partial_checksum(FrameBytes frame) const noexcept;
   // The frame must be complete.
   bool has_valid_checksum(FrameBytes frame) const noexcept;
+  // Whether the checksum field has the partial or complete checksum of a datagram with this
+  // payload.
+  bool has_checksum_for(FrameBytes frame, FrameBytes payload) const noexcept;
   // Rewrites the headers for another payload length, with a partial checksum. `id_step` is added to
   // the IPv4 identification.
   void resize(std::uint8_t* frame, std::size_t payload_bytes, std::uint16_t id_step) const noexcept;
 
  private:
-  std::uint16_t pseudo_header_sum(FrameBytes frame) const noexcept;
+  std::uint16_t pseudo_header_sum(FrameBytes frame, Big16 udp_bytes) const noexcept;
+  std::uint16_t pseudo_header_sum(FrameBytes frame) const noexcept {
+    return pseudo_header_sum(frame, header(frame).length);
+  }
 };
 
 }  // namespace sluice::dataplane

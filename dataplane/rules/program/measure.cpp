@@ -1,12 +1,11 @@
 #include "dataplane/rules/program/measure.hpp"
 
-#include <immintrin.h>
-#include <x86intrin.h>
-
 #include <algorithm>
 #include <limits>
 #include <random>
 #include <string_view>
+
+#include "sluice/cpu/cycles.hpp"
 
 namespace sluice::rules {
 namespace {
@@ -80,12 +79,12 @@ std::uint32_t time_scans(const hs_database_t& database, const std::vector<std::s
   }
   std::uint64_t best = std::numeric_limits<std::uint64_t>::max();
   for (unsigned round = 0; round < kRounds && (round == 0 || !limit.is_over()); ++round) {
-    const std::uint64_t begin = __rdtsc();
+    const std::uint64_t begin = cpu::cycles();
     for (const std::string& text : texts) {
       ::hs_scan(&database, text.data(), static_cast<unsigned>(text.size()), 0, scratch,
                 ignore_match, nullptr);
     }
-    best = std::min<std::uint64_t>(best, __rdtsc() - begin);
+    best = std::min<std::uint64_t>(best, cpu::cycles() - begin);
   }
   ::hs_free_scratch(scratch);
   const std::uint64_t cycles = best / (texts.size() * messages_per_text);

@@ -1,7 +1,6 @@
 #include "dataplane/rules/program/restrict.hpp"
 
 #include <fcntl.h>
-#include <linux/audit.h>
 #include <linux/capability.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
@@ -17,6 +16,8 @@
 #include <cstring>
 #include <string>
 #include <vector>
+
+#include "sluice/cpu/system_calls.hpp"
 
 namespace sluice::rules {
 namespace {
@@ -80,10 +81,11 @@ Status filter_system_calls() {
                                 std::uint8_t no = 0) {
     return sock_filter{.code = code, .jt = yes, .jf = no, .k = value};
   };
-  std::vector<sock_filter> filter{statement(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, arch)),
-                                  statement(BPF_JMP | BPF_JEQ | BPF_K, AUDIT_ARCH_X86_64, 1, 0),
-                                  statement(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
-                                  statement(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr))};
+  std::vector<sock_filter> filter{
+      statement(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, arch)),
+      statement(BPF_JMP | BPF_JEQ | BPF_K, cpu::kSeccompArchitecture, 1, 0),
+      statement(BPF_RET | BPF_K, SECCOMP_RET_KILL_PROCESS),
+      statement(BPF_LD | BPF_W | BPF_ABS, offsetof(seccomp_data, nr))};
   for (const long call : kAllowed) {
     filter.push_back(statement(BPF_JMP | BPF_JEQ | BPF_K, static_cast<std::uint32_t>(call), 0, 1));
     filter.push_back(statement(BPF_RET | BPF_K, SECCOMP_RET_ALLOW));

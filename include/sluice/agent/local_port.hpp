@@ -19,7 +19,7 @@
 
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/cacheline.hpp"
-#include "sluice/base/prefetch.hpp"
+#include "sluice/cpu/prefetch.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::agent {

@@ -46,9 +46,10 @@ struct Histogram {
   std::size_t first = 0;  // This is the bucket of counts[0].
   std::uint64_t sum_us = 0;
 
-  void add(std::uint64_t time_us) {
-    ++at(time_bucket(time_us));
-    sum_us += time_us;
+  void add(std::uint64_t time_us) { add_repeated(time_us, 1); }
+  void add_repeated(std::uint64_t time_us, Count times) {
+    at(time_bucket(time_us)) += times;
+    sum_us += time_us * times;
   }
   void add(std::size_t bucket, std::uint64_t count) {
     if (bucket < kTimeBuckets && count != 0) add_saturating(at(bucket), count);

@@ -3,11 +3,9 @@
 // To continue a checksum, pass the result for the preceding bytes as `before`. Any thread; no
 // state.
 //
-// crc32c() uses SSE4.2, which is in the baseline (x86-64-v3): three independent streams hide the
+// crc32c() uses the processor's instruction: three independent streams hide the
 // instruction's three cycles of latency. crc32c_scalar() is the reference that tests compare with.
 #pragma once
-
-#include <nmmintrin.h>
 
 #include <array>
 #include <cstddef>
@@ -15,6 +13,7 @@
 #include <span>
 
 #include "sluice/base/bytes.hpp"
+#include "sluice/cpu/crc.hpp"
 
 namespace sluice {
 
@@ -92,18 +91,18 @@ inline std::uint32_t crc32c(std::span<const std::uint8_t> data, std::uint32_t be
     std::uint64_t second = 0;
     std::uint64_t third = 0;
     for (std::size_t i = 0; i < kStream; i += 8) {
-      crc = _mm_crc32_u64(crc, load<std::uint64_t>(at + i));
-      second = _mm_crc32_u64(second, load<std::uint64_t>(at + kStream + i));
-      third = _mm_crc32_u64(third, load<std::uint64_t>(at + 2 * kStream + i));
+      crc = cpu::crc32c_long(crc, load<std::uint64_t>(at + i));
+      second = cpu::crc32c_long(second, load<std::uint64_t>(at + kStream + i));
+      third = cpu::crc32c_long(third, load<std::uint64_t>(at + 2 * kStream + i));
     }
     crc = crc32c_detail::after_one_stream(crc) ^ second;
     crc = crc32c_detail::after_one_stream(crc) ^ third;
   }
   for (; left >= 8; at += 8, left -= 8)
-    crc = _mm_crc32_u64(crc, load<std::uint64_t>(at));
+    crc = cpu::crc32c_long(crc, load<std::uint64_t>(at));
   auto low = static_cast<std::uint32_t>(crc);
   for (; left > 0; ++at, --left)
-    low = _mm_crc32_u8(low, *at);
+    low = cpu::crc32c_byte(low, *at);
   return ~low;
 }
 

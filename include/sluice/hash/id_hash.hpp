@@ -11,12 +11,10 @@
 #include <utility>
 
 #include "sluice/base/ids.hpp"
-#include "sluice/hash/aes_key.hpp"
-#include "sluice/hash/id_hash_aesni.hpp"
+#include "sluice/cpu/aes.hpp"
+#include "sluice/cpu/aes_key.hpp"
+#include "sluice/cpu/isa.hpp"
 #include "sluice/hash/id_hash_scalar.hpp"
-#include "sluice/hash/id_hash_vaes256.hpp"
-#include "sluice/hash/id_hash_vaes512.hpp"
-#include "sluice/hash/isa.hpp"
 
 namespace sluice {
 
@@ -40,7 +38,7 @@ class IdHasher {
   Hash128 operator()(const Id& id) const noexcept {
     if (isa_ == Isa::kScalar) [[unlikely]]
       return aes::scalar::one(keys_, id);
-    return aes::aesni::one(keys_, id);
+    return aes::hardware::one(keys_, id);
   }
 
   // Writes the hashes of ids[0..n) to out[0..n). The two arrays must not overlap and need no
@@ -75,29 +73,15 @@ class IdHasher {
   }
 
   void run(const Id* ids, Hash128* out, unsigned n) const noexcept {
-    switch (isa_) {
-      case Isa::kVaes512:
-        return aes::vaes512::burst(keys_, ids, out, n);
-      case Isa::kVaes256:
-        return aes::vaes256::burst(keys_, ids, out, n);
-      case Isa::kAesNi:
-        return aes::aesni::burst(keys_, ids, out, n);
-      case Isa::kScalar:
-        return aes::scalar::burst(keys_, ids, out, n);
-    }
+    if (isa_ == Isa::kScalar) [[unlikely]]
+      return aes::scalar::burst(keys_, ids, out, n);
+    aes::hardware::burst(isa_, keys_, ids, out, n);
   }
 
   void run(const Id* ids, std::uint32_t* out, unsigned n) const noexcept {
-    switch (isa_) {
-      case Isa::kVaes512:
-        return aes::vaes512::burst32(keys_, ids, out, n);
-      case Isa::kVaes256:
-        return aes::vaes256::burst32(keys_, ids, out, n);
-      case Isa::kAesNi:
-        return aes::aesni::burst32(keys_, ids, out, n);
-      case Isa::kScalar:
-        return aes::scalar::burst32(keys_, ids, out, n);
-    }
+    if (isa_ == Isa::kScalar) [[unlikely]]
+      return aes::scalar::burst32(keys_, ids, out, n);
+    aes::hardware::burst(isa_, keys_, ids, out, n);
   }
 
   alignas(64) aes::RoundKeys keys_;

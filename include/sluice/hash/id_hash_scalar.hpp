@@ -8,7 +8,7 @@
 
 #include "sluice/base/bytes.hpp"
 #include "sluice/base/ids.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 namespace sluice::aes::scalar {
 

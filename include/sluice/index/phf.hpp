@@ -14,8 +14,8 @@
 #include <cstddef>
 #include <cstdint>
 
-#include "sluice/base/prefetch.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::index {
 

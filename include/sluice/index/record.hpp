@@ -9,8 +9,8 @@
 #include <cstdint>
 
 #include "sluice/base/bytes.hpp"
-#include "sluice/base/prefetch.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
+#include "sluice/cpu/prefetch.hpp"
 
 namespace sluice::index {
 

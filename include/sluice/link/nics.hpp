@@ -156,14 +156,25 @@ struct NicReport {
   std::vector<NicCounter> counters;
 };
 
+// A reader of a sequence lock copies while the writer writes, so both need atomic accesses.
+template <class T>
+void copy_relaxed(T* to, const T* from, std::size_t count) noexcept {
+  using Word [[gnu::may_alias]] = std::uint64_t;
+  static_assert(std::is_trivially_copyable_v<T> && alignof(T) == sizeof(Word));
+  auto* target = reinterpret_cast<Word*>(to);
+  const auto* source = reinterpret_cast<const Word*>(from);
+  for (std::size_t i = 0; i < count * sizeof(T) / sizeof(Word); ++i)
+    __atomic_store_n(target + i, __atomic_load_n(source + i, __ATOMIC_RELAXED), __ATOMIC_RELAXED);
+}
+
 inline void write_nic(NicSlot& slot, NicInfo info, std::span<const NicCounter> counters) noexcept {
   info.counters = static_cast<std::uint32_t>(std::min(counters.size(), kMaxNicCounters));
   const std::atomic_ref sequence(slot.sequence);
   // Both increments pair with the loads in read_nic().
   sequence.fetch_add(1, std::memory_order_relaxed);
   std::atomic_thread_fence(std::memory_order_release);
-  slot.info = info;
-  std::copy_n(counters.begin(), info.counters, slot.counter.begin());
+  copy_relaxed(&slot.info, &info, 1);
+  copy_relaxed(slot.counter.data(), counters.data(), info.counters);
   sequence.fetch_add(1, std::memory_order_release);
 }
 
@@ -173,9 +184,11 @@ inline std::optional<NicReport> read_nic(const NicSlot& slot, bool with_counters
   const std::atomic_ref sequence(const_cast<std::uint64_t&>(slot.sequence));
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     const std::uint64_t before = sequence.load(std::memory_order_acquire);
-    NicReport report{.info = slot.info, .counters = {}};
-    const auto count = std::min<std::size_t>(report.info.counters, kMaxNicCounters);
-    if (with_counters) report.counters.assign(slot.counter.data(), slot.counter.data() + count);
+    NicReport report;
+    copy_relaxed(&report.info, &slot.info, 1);
+    if (with_counters)
+      report.counters.resize(std::min<std::size_t>(report.info.counters, kMaxNicCounters));
+    copy_relaxed(report.counters.data(), slot.counter.data(), report.counters.size());
     std::atomic_thread_fence(std::memory_order_acquire);
     if (before % 2 == 0 && before == sequence.load(std::memory_order_relaxed)) {
       if (report.info.used == 0) break;

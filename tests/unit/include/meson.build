@@ -1,7 +1,8 @@
 test('contracts', executable('contracts_test',
   'hash/aes_test.cpp', 'hash/crc32c_test.cpp', 'hash/id_hash_test.cpp', 'hash/isa_test.cpp', 'hash/siphash_test.cpp',
   'link/ring_test.cpp', 'link/rule_text_test.cpp', 'wire/content_test.cpp', 'wire/envelope_test.cpp',
-  'wire/inet_test.cpp', 'wire/trace_context_test.cpp', 'base/baggage_test.cpp',
+  'wire/inet_test.cpp', 'wire/trace_context_test.cpp', 'base/baggage_test.cpp', 'cpu/cycles_test.cpp',
+  'cpu/vector_test.cpp',
   dependencies: [contracts_dep, optimised_gtest_dep, threads_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 90)
 # The frames of load tests are read by the dataplane's parser, which needs no DPDK environment.

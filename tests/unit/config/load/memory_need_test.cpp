@@ -47,6 +47,13 @@ bool is_sufficient(const Config& config) {
          memory_need(config).bytes() <= std::uint64_t{config.dataplane.memory_mb} << 20;
 }
 
+TEST(Sizes, BuffersArePaddedForEachSizeOfPages) {
+  EXPECT_EQ(padded_bytes(2432, 4096), 4096U);
+  EXPECT_EQ(padded_bytes(9472, 4096), 12288U);
+  EXPECT_EQ(padded_bytes(9472, 16384), 16384U) << "only one fits into a page";
+  EXPECT_EQ(padded_bytes(9472, 65536), 12288U);
+}
+
 TEST(Sizes, AutoSufficesAndKeepsWhatTheOldDefaultsGave) {
   for (unsigned seed = 0; seed < 200; ++seed) {
     SCOPED_TRACE(seed);

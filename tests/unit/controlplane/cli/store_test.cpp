@@ -15,6 +15,7 @@
 #include "controlplane/store/index.hpp"
 #include "controlplane/store/manifest.hpp"
 #include "fixture.hpp"
+#include "sluice/cpu/memory.hpp"
 
 namespace sluice::cli {
 namespace {
@@ -234,6 +235,14 @@ config::Checked check_printed(const std::string& out) {
   EXPECT_NE(block.find(section), std::string::npos) << block;
   block.insert(block.find(section) + section.size(), "  workers: [1]\n");
   return config::check_text(block + "ports:\n  - {name: one, device: net_null0}\n", "printed");
+}
+
+TEST(StoreEstimate, AdvisesHugePagesOf2MiBWhateverTheKernelsPageSize) {
+  const std::string setting = cpu::page_bytes() == 4096
+                                  ? "# vm.nr_hugepages = "
+                                  : "# /sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages = ";
+  const std::string out = estimate({"--agents", "1M"}).out;
+  EXPECT_TRUE(out.contains(setting)) << out;
 }
 
 TEST(StoreEstimate, WhatIsPrintedIsAConfigurationThatHoldsTheFleet) {

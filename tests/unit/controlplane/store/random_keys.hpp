@@ -7,7 +7,7 @@
 #include <random>
 #include <vector>
 
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 namespace sluice::controlplane::store {
 

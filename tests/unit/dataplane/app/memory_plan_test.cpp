@@ -76,6 +76,31 @@ TEST(MemoryPlan, SharedMemoryNeedsAMountedHugetlbfs) {
   EXPECT_TRUE(plan.huge_pages) << plan.huge_shortage;
 }
 
+TEST(MemoryPlan, AHugetlbfsForAnotherPageSizeDoesNotServeSharedMemory) {
+  const FakeMachine fake;
+  fake.huge_pages(0, "2048", 256);
+  auto config = small_config();
+  config.ports[0].device = "net_memif0,role=server,zero-copy=yes";
+  const std::string large = "hugetlbfs /dev/hugepages hugetlbfs rw,pagesize=512M 0 0\n";
+  fake.write("/proc/self/mounts", large);
+  const auto plan = plan_memory(config, fake.machine());
+  EXPECT_FALSE(plan.huge_pages);
+  EXPECT_TRUE(plan.huge_remedy.contains("pagesize=2048K")) << plan.huge_remedy;
+  fake.write("/proc/self/mounts", large + "none /mnt/huge hugetlbfs rw,pagesize=2M 0 0\n");
+  EXPECT_TRUE(plan_memory(config, fake.machine()).huge_pages);
+}
+
+TEST(MemoryPlan, AKernelWithoutNumaSupportHasHugePagesToo) {
+  const FakeMachine fake;
+  fake.remove("/sys/devices/system/node");
+  const std::string folder = "/sys/kernel/mm/hugepages/hugepages-2048kB";
+  fake.write(folder + "/free_hugepages", "0\n");
+  EXPECT_TRUE(plan_memory(small_config(), fake.machine())
+                  .huge_remedy.ends_with("> " + folder + "/nr_hugepages"));
+  fake.write(folder + "/free_hugepages", "256\n");
+  EXPECT_TRUE(plan_memory(small_config(), fake.machine()).huge_pages);
+}
+
 TEST(MemoryPlan, TheLargerPagesAreTakenWhenThereIsMoreOfThem) {
   const FakeMachine fake;
   fake.huge_pages(0, "2048", 10);

@@ -3,7 +3,6 @@
 #include "dataplane/apply/link_prober.hpp"
 
 #include <gtest/gtest.h>
-#include <rte_cycles.h>
 #include <rte_mbuf.h>
 #include <rte_ring.h>
 
@@ -13,6 +12,8 @@
 #include <optional>
 
 #include "dataplane/table/tables.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "tests/support/eal.hpp"
 
 namespace sluice::dataplane::link_prober_test {
@@ -47,7 +48,7 @@ struct LinkProberTest : ::testing::Test {
     connect();
     ports.count = 1;
     ports.port[0].dpdk_port = 0;
-    worker.tsc_hz = rte_get_tsc_hz();
+    worker.tsc_hz = cpu::cycles_per_second();
     worker.egress[0].tx_queue = 0;
     worker.rings.transmit = rte_ring_lookup("probes");
     if (worker.rings.transmit == nullptr)
@@ -101,7 +102,7 @@ struct LinkProberTest : ::testing::Test {
     return last;
   }
   // The test is faster than the time that it passes, but each probe needs a time of its own.
-  std::uint64_t next_tsc() { return rte_rdtsc() + (ahead_tsc += 1 << 16); }
+  std::uint64_t next_tsc() { return cpu::cycles() + (ahead_tsc += 1 << 16); }
   std::optional<LinkProbe> sent() {
     std::optional<LinkProbe> last;
     void* each = nullptr;

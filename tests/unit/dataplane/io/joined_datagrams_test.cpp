@@ -139,6 +139,24 @@ TEST_F(Joined, ComeOutAsACardWouldSendThemAndInOrder) {
   EXPECT_EQ(cutter_->lost(), 0U);
 }
 
+TEST_F(Joined, MergedWithTheChecksumOfTheirFirstDatagramAreSplitUnlessItIsWrong) {
+  for (const bool v4 : {true, false}) {
+    for (const auto& [payload, count] : {std::pair{101U, 2U}, std::pair{1300U, 40U}}) {
+      const Packet packet = message(v4, 0, payload);
+      const auto wanted = apart(packet, count);
+      const std::size_t field = golden::udp_offset(packet) + offsetof(UdpHeader, checksum);
+      Bytes merged = joined(packet, wanted);
+      const Bytes partial = joined(packet, {wanted.front()});
+      for (const Bytes& first : {partial, wanted.front()}) {
+        std::copy_n(&first[field], 2, &merged[field]);
+        EXPECT_EQ(receive({merged}), wanted) << v4 << " " << count;
+      }
+      merged[wanted.front().size() - 1] ^= 1;
+      EXPECT_EQ(receive({merged}).size(), 1U) << v4 << " " << count;
+    }
+  }
+}
+
 TEST_F(Joined, OtherDatagramsStayAsTheyAre) {
   Packet packet = message(true, 0, 100);
   Bytes with_checksum = joined(packet, apart(packet, 3));

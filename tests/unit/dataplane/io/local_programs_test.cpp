@@ -189,6 +189,23 @@ TEST_F(LocalPrograms, MessagesForAProgramThatHasEndedAreRefused) {
   EXPECT_EQ(refusal.size(), sizeof(PortUnreachable));
 }
 
+TEST_F(LocalPrograms, EachMessageOfABurstIsRefused) {
+  Message sent = message(Program(folder_ + "/port").greeting, true);
+  sent[5] ^= 2;                              // No program has ever had this MAC address.
+  for (int round = 0; round < 2; ++round) {  // The second round wraps around the ring.
+    for (std::uint8_t number = 0; number < 20; ++number) {
+      sent.back() = number;
+      send(sent);
+    }
+    for (std::uint8_t number = 0; number < 20; ++number) {
+      const auto refusal = receive();
+      ASSERT_EQ(refusal.size(), sizeof(PortUnreachable));
+      EXPECT_EQ(refusal.back(), number);
+    }
+    EXPECT_TRUE(receive().empty());
+  }
+}
+
 // Needs root. The port has five places.
 TEST_F(LocalPrograms, TheUserWithMostProgramsMakesWayForAnother) {
   const std::string socket = folder_ + "/port";

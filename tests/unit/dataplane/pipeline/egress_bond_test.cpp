@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "dataplane/pipeline/egress.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
 #include "tests/golden/packet.hpp"
 #include "tests/support/eal.hpp"
 
@@ -267,7 +268,7 @@ TEST_F(EgressToBond, AStallGrowsOnlyWhileTheWorkerOffersFrames) {
   egress->drain();
   rte_delay_ms(300);
   egress->drain();
-  EXPECT_EQ(progress(0).stalled_tsc, rte_get_tsc_hz() / 10);
+  EXPECT_EQ(progress(0).stalled_tsc, cpu::cycles_per_second() / 10);
   EXPECT_EQ(progress(1).stalled_tsc, 0U);
   make_room(1, 0);
   egress->drain();

@@ -1,7 +1,6 @@
 // `sluice trace` with a full ring to the manager: some records are lost, but as many arrive as were
 // asked for.
 #include <gtest/gtest.h>
-#include <rte_cycles.h>
 #include <rte_mbuf.h>
 #include <rte_ring_elem.h>
 
@@ -12,6 +11,8 @@
 #include "dataplane/pipeline/pipeline.hpp"
 #include "dataplane/table/tables.hpp"
 #include "dataplane/worker/element_ring.hpp"
+#include "sluice/cpu/cycle_rate.hpp"
+#include "sluice/cpu/cycles.hpp"
 #include "tests/golden/packet.hpp"
 #include "tests/support/eal.hpp"
 
@@ -45,7 +46,7 @@ struct TraceLossTest : ::testing::Test {
     state->port[0].add_local(kRouter);
     tables->publish(std::move(state));
     PipelineConfig config;
-    config.tsc_hz = rte_get_tsc_hz();
+    config.tsc_hz = cpu::cycles_per_second();
     config.ports = &ports;
     config.tables = tables.get();
     config.mempool = pool();
@@ -74,7 +75,7 @@ struct TraceLossTest : ::testing::Test {
       std::memcpy(data, bytes.data(), bytes.size());
       burst.push_back(frame);
     }
-    pipeline->receive(0, burst.data(), n, rte_rdtsc());
+    pipeline->receive(0, burst.data(), n, cpu::cycles());
   }
   // Removes the records from the ring, and returns their number.
   static unsigned records() {

@@ -4,6 +4,8 @@
 #include <sys/resource.h>
 
 #include <array>
+#include <cstdio>
+#include <cstdlib>
 
 #include "config/os/rule_program.hpp"
 #include "sluice/link/tenant_rules.hpp"
@@ -133,19 +135,25 @@ TEST(RulesProgram, NamesTheDearestRule) {
 
 // These rules would keep the compiler busy for minutes.
 TEST(RulesProgram, EndsInTime) {
-  rlimit before{};
-  ASSERT_EQ(::getrlimit(RLIMIT_CPU, &before), 0);
-  const rlimit short_time{.rlim_cur = 2, .rlim_max = before.rlim_max};  // the program inherits it
-  ASSERT_EQ(::setrlimit(RLIMIT_CPU, &short_time), 0);
   std::vector<RuleLine> rules;
   for (int i = 0; i < 40; ++i) {
     std::string& pattern = rules.emplace_back().pattern;
     pattern.append("(").append(std::to_string(i)).append(".*[a-c]{3,500}.*x){2,30}.*[d-f]{5,900}y");
   }
-  const auto outcome = check(std::move(rules));
-  ::setrlimit(RLIMIT_CPU, &before);
-  ASSERT_EQ(outcome.faults.size(), 1U);
-  EXPECT_EQ(outcome.faults[0].what, "takes too long to compile, alone or with the rules after it");
+  // The program inherits the limit. It is set in a new process, because this one may already have
+  // used more CPU time.
+  const auto check_with_limit = [&] {
+    rlimit limit{};
+    ::getrlimit(RLIMIT_CPU, &limit);
+    limit.rlim_cur = 2;
+    if (::setrlimit(RLIMIT_CPU, &limit) != 0) std::_Exit(2);
+    const auto outcome = check(std::move(rules));
+    for (const auto& fault : outcome.faults)
+      std::fprintf(stderr, "<%s>", fault.what.c_str());
+    std::_Exit(0);
+  };
+  EXPECT_EXIT(check_with_limit(), testing::ExitedWithCode(0),
+              "^<takes too long to compile, alone or with the rules after it>$");
 }
 
 TEST(RulesProgram, FindsRulesForMessages) {

@@ -4,7 +4,7 @@
 
 #include <string>
 
-#include "sluice/hash/isa.hpp"
+#include "sluice/cpu/isa.hpp"
 
 namespace sluice {
 namespace {
@@ -58,6 +58,7 @@ TEST(Isa, RegistersTheSystemDoesNotSaveAreNotUsed) {
   EXPECT_EQ(best_of(words), Isa::kScalar);
 }
 
+#ifdef __x86_64__
 TEST(Isa, AgreesWithTheCompilersRuntimeOnThisMachine) {
   __builtin_cpu_init();
   const bool aes = __builtin_cpu_supports("aes") && __builtin_cpu_supports("avx");
@@ -69,6 +70,7 @@ TEST(Isa, AgreesWithTheCompilersRuntimeOnThisMachine) {
   EXPECT_EQ(has_isa(Isa::kVaes512), vaes && avx512);
   RecordProperty("best_isa", std::string(to_string(best_isa())));
 }
+#endif
 
 TEST(Isa, NamesGoBothWays) {
   for (const Isa isa : kAllIsas)

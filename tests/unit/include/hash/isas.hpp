@@ -5,7 +5,7 @@
 #include <iostream>
 #include <vector>
 
-#include "sluice/hash/isa.hpp"
+#include "sluice/cpu/isa.hpp"
 
 namespace sluice {
 

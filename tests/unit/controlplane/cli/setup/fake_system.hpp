@@ -11,6 +11,7 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <set>
 
 #include "controlplane/cli/setup/plan.hpp"
 #include "sluice/base/unique_fd.hpp"
@@ -59,6 +60,9 @@ class FakeSystem final : public System {
   int fails_at = -1;        // the action with this number fails
   int interrupted_at = -1;  // the user interrupts the action with this number
   Words actions;            // all that was done, in order
+
+  bool starts_slowly = false;  // If set, a spawned daemon does not get as far as its lock.
+  std::set<pid_t> starting;    // These are such daemons that have not been ended.
 
   static std::string pages(int node) {
     return fmt::format("/sys/devices/system/node/node{}/hugepages/hugepages-2048kB/nr_hugepages",
@@ -164,6 +168,7 @@ class FakeSystem final : public System {
                            words[0] == "journalctl";
     if (!only_asks && !act(fmt::format("{}", fmt::join(words, " "))))
       return config::CheckOutput{"FAIL  it went wrong\n", 1};
+    if (has(words, "status") && !starting.empty()) return config::CheckOutput{"no answer\n", 1};
     if (words[0] != "systemctl") return config::CheckOutput{"", 0};
     if (words[1].starts_with("is-")) {
       const auto wanted = "/etc/systemd/system/multi-user.target.wants/" + words[2] + ".service";
@@ -180,12 +185,17 @@ class FakeSystem final : public System {
   }
   Result<pid_t> spawn(const Words& words, const std::string&) override {
     actions.push_back("spawn " + words[0]);
-    start(words[0]);
+    if (starts_slowly) {
+      starting.insert(pid_of(words[0]));
+    } else {
+      start(words[0]);
+    }
     return pid_of(words[0]);
   }
   bool has_ended(pid_t) override { return false; }
   Status end(pid_t daemon) override {
     locks_.erase(daemon);
+    starting.erase(daemon);
     return {};
   }
   Status check_interrupt() override {

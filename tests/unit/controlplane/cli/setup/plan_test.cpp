@@ -13,6 +13,7 @@
 namespace sluice::cli::setup {
 namespace {
 
+using testing::AllOf;
 using testing::Contains;
 using testing::ElementsAre;
 using testing::HasSubstr;
@@ -416,6 +417,16 @@ TEST_F(SetupPlan, ALocalRouterWithoutSystemdTakesNothing) {
   EXPECT_THAT(set_up({.file = "/tmp/other.yaml", .local = true}), HasSubstr("stop it first"));
   EXPECT_EQ(undo(), "");
   EXPECT_FALSE(system_.is_running());
+}
+
+TEST_F(SetupPlan, ARollbackEndsDaemonsThatDoNotHoldTheirLocksYet) {
+  system_.erase("/run/systemd");
+  system_.starts_slowly = true;
+  system_.interrupted_at = 2;
+  EXPECT_THAT(set_up({.file = kFile, .local = true}),
+              AllOf(HasSubstr("interrupted"), HasSubstr("were rolled back")));
+  EXPECT_THAT(system_.actions, Contains("spawn sluice-controlplane"));
+  EXPECT_THAT(system_.starting, IsEmpty());
 }
 
 }  // namespace

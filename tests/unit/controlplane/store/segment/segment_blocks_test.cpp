@@ -18,11 +18,13 @@ namespace {
 class UnreadableBlock : public testing::Test {
  protected:
   static constexpr std::size_t kBytes = kSegmentAlignment + 2 * kSegmentBlockBytes + 4096;
+  // Puts the blocks at the start of a page, whatever the size of pages is.
+  static constexpr std::size_t kBefore = kSegmentBlockBytes - kSegmentAlignment;
 
   UnreadableBlock() {
-    void* const area =
-        ::mmap(nullptr, kBytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    at_ = static_cast<std::uint8_t*>(area);
+    area_ = ::mmap(nullptr, kBefore + kBytes, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS,
+                   -1, 0);
+    at_ = static_cast<std::uint8_t*>(area_) + kBefore;
     file_ = ::memfd_create("empty", 0);
     const void* const mapped =
         ::mmap(at_ + kSegmentAlignment + kSegmentBlockBytes, kSegmentBlockBytes, PROT_READ,
@@ -32,12 +34,13 @@ class UnreadableBlock : public testing::Test {
     sluice::store(sums(), crc32c(first));
   }
   ~UnreadableBlock() override {
-    ::munmap(at_, kBytes);
+    ::munmap(area_, kBefore + kBytes);
     ::close(file_);
   }
 
   std::uint8_t* sums() const { return at_ + kSegmentAlignment + 2 * kSegmentBlockBytes; }
 
+  void* area_ = nullptr;
   std::uint8_t* at_ = nullptr;
   int file_ = -1;
 };

@@ -3,7 +3,11 @@
 // registers (XCR0), so that using them is safe. Queried once at startup; any thread.
 #pragma once
 
+#ifdef __x86_64__
 #include <cpuid.h>
+#else
+#include <sys/auxv.h>
+#endif
 
 #include <array>
 #include <cstdint>
@@ -16,7 +20,7 @@ namespace sluice {
 // before it.
 enum class Isa : std::uint8_t {
   kScalar,   // any CPU; the reference for testing the others
-  kAesNi,    // one block per instruction
+  kAesNi,    // one block per instruction: AES-NI, or the AES instructions of Armv8
   kVaes256,  // two blocks; CPUs with VAES but without AVX-512
   kVaes512,  // four
 };
@@ -28,7 +32,11 @@ constexpr std::string_view to_string(Isa isa) noexcept {
     case Isa::kScalar:
       return "scalar";
     case Isa::kAesNi:
+#ifdef __x86_64__
       return "aesni";
+#else
+      return "armv8";
+#endif
     case Isa::kVaes256:
       return "vaes256";
     case Isa::kVaes512:
@@ -55,6 +63,7 @@ struct CpuWords {
   std::uint64_t xcr0 = 0;
 };
 
+#ifdef __x86_64__
 inline CpuWords read_cpu_words() noexcept {
   CpuWords words;
   unsigned a = 0;
@@ -75,6 +84,7 @@ inline CpuWords read_cpu_words() noexcept {
   }
   return words;
 }
+#endif
 
 // Returns the fastest set that these CPUID words allow. It is a pure function, so that tests can
 // simulate other machines.
@@ -97,7 +107,11 @@ constexpr Isa best_of(const CpuWords& words) noexcept {
 // Returns the fastest instruction set of this machine, which is read from the CPU at the first
 // call.
 inline Isa best_isa() noexcept {
+#ifdef __x86_64__
   static const Isa best = isa_detail::best_of(isa_detail::read_cpu_words());
+#else
+  static const Isa best = (::getauxval(AT_HWCAP) & HWCAP_AES) != 0 ? Isa::kAesNi : Isa::kScalar;
+#endif
   return best;
 }
 

@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "sluice/base/ids.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 #define SLUICE_VAES256 __attribute__((target("vaes,avx2")))
 #define SLUICE_VAES256_INLINE __attribute__((target("vaes,avx2"), always_inline)) inline

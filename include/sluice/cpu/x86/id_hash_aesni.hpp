@@ -8,7 +8,7 @@
 #include <cstdint>
 
 #include "sluice/base/ids.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 #define SLUICE_AESNI __attribute__((target("aes,avx")))
 #define SLUICE_AESNI_INLINE __attribute__((target("aes,avx"), always_inline)) inline

@@ -9,7 +9,7 @@
 #include <cstdint>
 
 #include "sluice/base/ids.hpp"
-#include "sluice/hash/aes_key.hpp"
+#include "sluice/cpu/aes_key.hpp"
 
 #define SLUICE_VAES512 __attribute__((target("vaes,avx512f,avx512vl")))
 #define SLUICE_VAES512_INLINE __attribute__((target("vaes,avx512f,avx512vl"), always_inline)) inline
