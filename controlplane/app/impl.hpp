@@ -38,6 +38,7 @@
 #include "controlplane/routing/host/refusals.hpp"
 #include "controlplane/routing/image/linked_image_manager.hpp"
 #include "controlplane/routing/link/agent_reminder.hpp"
+#include "controlplane/routing/link/closed_port_notifier.hpp"
 #include "controlplane/routing/link/events.hpp"
 #include "controlplane/routing/link/link_starter.hpp"
 #include "controlplane/routing/link/linked_renewals.hpp"
@@ -96,6 +97,7 @@ struct ControlPlane::Impl final : public Runtime {
   std::unique_ptr<ArpWatch> arp_watch;
   std::unique_ptr<LinkedSelectors> selectors;
   std::unique_ptr<Link> link;
+  std::unique_ptr<ClosedPortNotifier> closed_ports;
   PortPlaces places{config_now.ports};
   std::unique_ptr<LinkedGroups> linked_groups;
   std::unique_ptr<Events> events;

@@ -55,7 +55,9 @@ Status ControlPlane::Impl::wire() {
       io, config_now.router.message_port,
       [this](const Refusal& refusal) {
         const Endpoint endpoint{refusal.host, refusal.port};
-        groups->failed().refused(endpoint, refusal.destination, monotonic_ns());
+        const std::uint32_t agent =
+            groups->failed().refused(endpoint, refusal.envelope.destination, monotonic_ns());
+        if (agent != kNoIndex) closed_ports->notify(refusal.envelope, agent, monotonic_ns());
       },
       [this](const NarrowPath& path) {
         if (!next_hops->narrow(path, monotonic_ns())) return;
@@ -66,6 +68,10 @@ Status ControlPlane::Impl::wire() {
   selectors = std::make_unique<LinkedSelectors>(io, registry, tenants, sip_key,
                                                 persistence->index(), *forwarding);
   link = std::make_unique<Link>(io, config::link_socket(config_now), programmer);
+  closed_ports = std::make_unique<ClosedPortNotifier>(ClosedPortNotifier::Parts{
+      registry.agents(), tenants, programmer.routes(), programmer.adjacencies(), *next_hops,
+      std::bind_front(&Link::when_applied, link.get()), std::bind_front(&Link::inject, link.get()),
+      config::router_id(config_now), config_now.router.message_port});
   if (auto ok = make_link_observers(); !ok) return ok;
   make_inband();
   router_answers = std::make_unique<RouterAnswers>(RouterAnswers::Parts{

@@ -2,10 +2,8 @@
 -- agents' library. It recognises messages on UDP port 7600, and well-formed ones on every port. The layouts are those
 -- of include/sluice/wire/ and of include/sluice/agent/agent.proto. Users install it by copying this one file.
 
-local MESSAGE_PORT = 7600
-local ENVELOPE_BYTES = 64
-local FRAME_BYTES = 56
-local FRAME_MESSAGE_TYPE = 0xffff
+local MESSAGE_PORT, FRAME_MESSAGE_TYPE, UNREACHABLE = 7600, 0xffff, 2
+local ENVELOPE_BYTES, FRAME_BYTES, CLOSED_PORT_BYTES = 64, 56, 28
 local REGISTER_REPLY, RESOLVE_REPLY, NOTICE, LINK_PROBE, LOAD = 2, 5, 6, 9, 10
 local ECHO_REPLY, HEARTBEAT, HEARTBEAT_REPLY = 8, 11, 12
 local PIECE, ACKNOWLEDGEMENT, OFFER, ACCEPT, REFUSE, CANCEL, AT_WORK = 1, 2, 3, 4, 5, 6, 7
@@ -98,6 +96,8 @@ local option_rows = header("option.", {
 define("handshake", "bytes", "Handshake of Noise IX")
 define("payload", "bytes", "Payload")
 define("undelivered", "none", "Undelivered message")
+local closed_port = header("closed_port.", {{"destination", 0, 16, "guid", "Refused destination"},
+  {"timestamp_ns", 16, 8, "uint64", "Refused timestamp in ns"}, {"sequence", 24, 4, "uint32", "Refused sequence"}})
 -- These types give fields of the envelope another meaning.
 local envelope_meanings = header("", {
   {"load", 10, 2, "uint16", "Load of the agent, 0 to 255", when = LOAD},
@@ -519,6 +519,10 @@ local function show_envelope(tvb, at, tree)
 end
 
 local function show_notice(tvb, at, size, tree)
+  if size == CLOSED_PORT_BYTES and tvb(5, 1):uint() == UNREACHABLE then
+    show_header(closed_port, tvb, at, tree)
+    return "closed port"
+  end
   if size < ENVELOPE_BYTES then return reject(tree, "A notice has 64 bytes of an envelope, this one has " .. size) end
   show_envelope(tvb, at, tree:add(fields["undelivered"], tvb(at, ENVELOPE_BYTES)))
   return reasons[tvb(5, 1):uint()] or "unknown reason"
@@ -587,9 +591,7 @@ local function recognise(tvb, pinfo, root)
   if tvb:captured_len() < ENVELOPE_BYTES then return false end
   local units = tvb(0, 1):uint() - 0x10
   if units < 4 or units > 15 or not types[tvb(1, 1):uint()] or tvb(2, 1):uint() >= 64
-    or units * 16 + tvb(6, 2):uint() ~= tvb:reported_len() then
-    return false
-  end
+    or units * 16 + tvb(6, 2):uint() ~= tvb:reported_len() then return false end
   sluice.dissector(tvb, pinfo, root)
   return true
 end

@@ -28,8 +28,8 @@ class FailedMembers {
       : agents_(agents), groups_(groups), members_(members), renewals_(std::move(renewals)) {}
 
   // Call this when a host has refused a message to `destination`, an agent or an address, because
-  // no program receives at `endpoint`.
-  void refused(const Endpoint& endpoint, const Id& destination, std::uint64_t now_ns);
+  // no program receives at `endpoint`. Returns the slot of the agent that was meant, or kNoIndex.
+  std::uint32_t refused(const Endpoint& endpoint, const Id& destination, std::uint64_t now_ns);
   void tick(std::uint64_t now_ns);
 
   bool is_left_out(std::uint32_t slot) const;

@@ -102,8 +102,9 @@ std::optional<Refusal> parse_refusal(const IpAddress& from, std::span<const std:
   packet = packet.subspan(ip->header_bytes);
   const auto udp = load<UdpHeader>(packet.data());
   const auto envelope = load<Envelope>(packet.data() + sizeof(UdpHeader));
-  if (envelope.version_and_length != kVersionAndLength) return std::nullopt;
-  return Refusal{from, udp.destination_port.get(), envelope.destination};
+  if (envelope.version() != kEnvelopeVersion || envelope.header_bytes() < kEnvelopeBytes)
+    return std::nullopt;
+  return Refusal{from, udp.destination_port.get(), envelope};
 }
 
 std::optional<NarrowPath> parse_too_big(Family family, std::span<const std::uint8_t> packet,

@@ -13,8 +13,8 @@
 #include <string>
 
 #include "controlplane/routing/host/next_hop.hpp"
-#include "sluice/base/ids.hpp"
 #include "sluice/base/result.hpp"
+#include "sluice/wire/envelope.hpp"
 #include "sluice/wire/inet.hpp"
 
 namespace sluice::controlplane {
@@ -23,7 +23,7 @@ namespace sluice::controlplane {
 struct Refusal {
   IpAddress host;
   std::uint16_t port = 0;
-  Id destination;  // of the message: an agent, or a capability
+  Envelope envelope;  // as the host has quoted it, without options
 };
 
 // Returns the message that the host at `from` refused. `packet`: the packet from that host,

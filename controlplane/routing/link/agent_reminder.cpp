@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "controlplane/routing/link/hop_header.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/wire/heartbeat.hpp"
 
@@ -38,15 +39,9 @@ bool AgentReminder::send(std::uint32_t slot, std::uint16_t message_port) {
   const Agent& agent = parts_.registry.agents().at(slot);
   const Lease* lease = parts_.registry.leases.find(agent);
   if (lease == nullptr || !lease->is_short) return false;
-  link::SlotHeader to{};
-  to.family = agent.endpoint.address.family();
-  to.port = hop->next.port;
-  to.vlan = parts_.next_hops.vlan_of(hop->next.port);
-  to.mac = hop->next.mac;
-  to.local_udp_port = message_port;
-  to.remote_udp_port = agent.endpoint.port;
-  to.local = agent.contact != 0 ? parts_.registry.contacts.at(agent.contact) : hop->next.source;
-  to.remote = agent.endpoint.address;
+  const IpAddress source =
+      agent.contact != 0 ? parts_.registry.contacts.at(agent.contact) : hop->next.source;
+  const auto to = header_via(parts_.next_hops, *hop, {source, message_port}, agent.endpoint);
   const Envelope reminder = make_reminder(agent.id, agent.tenant, parts_.router, realtime_ns());
   std::ignore =
       parts_.link.inject(to, {reinterpret_cast<const std::uint8_t*>(&reminder), sizeof reminder});

@@ -247,6 +247,16 @@ class DissectorTest(unittest.TestCase):
                           ("hears_you", "stops", "ends", "interval_ms")], [1, 0, 1, 100])
         self.assertIn("sluice.undelivered", notice)
 
+    def test_notice_of_a_closed_port(self):
+        refused = struct.pack(">16sQI", ID[::-1], 1_800_000_000_000_000_005, 99)
+        shown, *wrong = map(values, dissect([datagram(6, refused, reason=2), datagram(6, refused, reason=1),
+                                             datagram(6, refused[:-1], reason=2)]))
+        self.assertNotIn("_ws.expert", shown)
+        self.assertEqual([shown["sluice.closed_port." + name].replace("-", "") for name in
+                          ("destination", "timestamp_ns", "sequence")], [ID[::-1].hex(), "1800000000000000005", "99"])
+        for fields in wrong:
+            self.assertIn("sluice.malformed", fields)
+
     def test_short_heartbeats(self):
         beat, reply = map(values, dissect([datagram(11, message_type=7), datagram(12, message_type=0x103)]))
         self.assertIn("sluice.heartbeat.ticket", beat)

@@ -260,6 +260,20 @@ TEST_F(TenantGroupsTest, ReportsOfRefusedMessagesTakeTheTimeOfTheirHostsTenant) 
   EXPECT_EQ(at("gpu", 5), "5");
 }
 
+TEST_F(TenantGroupsTest, ARefusalCountsOnlyAtTheEndpointOfItsDestination) {
+  join("a/b/c/4", {"gpu"}, 4, "10.0.0.2:4");
+  const auto refusing = [&](const char* endpoint, const char* destination) {
+    return capabilities_.failed().refused(*parse_endpoint(endpoint), id_of_name(destination),
+                                          now_ns_);
+  };
+  for (const char* destination : {"gpu", "a/b/c/4"}) {
+    EXPECT_EQ(refusing("10.0.0.2:5", destination), kNoIndex);
+    EXPECT_EQ(refusing("10.0.0.3:4", destination), kNoIndex);
+    EXPECT_EQ(refusing("10.0.0.2:4", destination), registry_.agents().find(id_of_name("a/b/c/4")));
+  }
+  EXPECT_EQ(refusing("10.0.0.2:4", "a/b/c/5"), kNoIndex);
+}
+
 TEST_F(TenantGroupsTest, TenantsTakeTurnsWhenGroupsAreBuilt) {
   for (int i = 0; i < 100; ++i) {
     std::vector<std::string> names(30);

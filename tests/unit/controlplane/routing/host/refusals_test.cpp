@@ -56,7 +56,16 @@ TEST(Refusals, NamesWhatWasRefused) {
     ASSERT_TRUE(found) << host;
     EXPECT_EQ(found->host, ip(host));
     EXPECT_EQ(found->port, 9000);
-    EXPECT_EQ(found->destination, kAgent);
+    EXPECT_EQ(found->envelope.destination, kAgent);
+  }
+}
+
+TEST(Refusals, AnEnvelopeMayHaveOptions) {
+  const IpAddress host = ip("10.0.0.2");
+  Bytes packet = refusal(host);
+  for (unsigned first = 0; first < 256; ++first) {
+    packet[8 + sizeof(Ipv4Header) + sizeof(UdpHeader)] = static_cast<std::uint8_t>(first);
+    EXPECT_EQ(parse_refusal(host, packet).has_value(), first >= 0x14 && first <= 0x1f) << first;
   }
 }
 
