@@ -22,8 +22,9 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_7 {
+inline namespace agent_5 {
 
+class CallsWithContext;
 class Job;
 
 namespace agent_detail {
@@ -97,7 +98,6 @@ class Pending {
   // Waits for the next event, the last of which ends the call.
   bool next(sluice_event& event) noexcept {
     const bool got = id_ != 0 && sluice_wait(agent_, id_, &event, -1) == 1;
-    if (!got && id_ != 0) cancel();  // The call may have borrowed its payload.
     if (!got || event.kind != SLUICE_EVENT_PART) id_ = 0;
     return got;
   }
@@ -140,10 +140,6 @@ struct CallOptions {
   std::string traceparent = {};
   bool trace = false;           // Routers record the call's first datagrams for `sluice trace`.
   std::string tracestate = {};  // It is ignored without `traceparent`.
-  // A handler's requests and sends inherit these two, unless they are detached. A value replaces
-  // the inherited one, and an empty map or string means none. Posts can have neither.
-  MetadataOption metadata = {};
-  std::optional<std::string> for_user = {};  // This is SERVICE/NAME, which the pass must cover.
 };
 
 // Lists the subscribers of a record by their ids.
@@ -177,7 +173,7 @@ class Calls {
   template <class = void>
   Message request(const std::string& to, std::string_view data, const CallOptions& options) {
     if (to[0] == '*') return request(to, data);  // This throws an explanation.
-    return submit(to, data, options, SLUICE_ANSWER_WANTED | SLUICE_BORROW).get();
+    return submit_and_wait(to, data, options, SLUICE_ANSWER_WANTED);
   }
   // Sends a message, and returns when the other agent has it.
   void send(const std::string& to, std::string_view data, Timeout timeout = {}) {
@@ -189,11 +185,11 @@ class Calls {
   }
   template <class = void>
   void send(const std::string& to, std::string_view data, const CallOptions& options) {
-    submit(to, data, options, SLUICE_BORROW).get();
+    submit_and_wait(to, data, options, 0);
   }
   // Sends one datagram, which is not acknowledged.
   void post(const std::string& to, std::string_view data, const CallOptions& options = {}) {
-    sluice_call call = call_of(to, data, options);
+    sluice_call call = make_call_120(to, data, options);
     call.timeout_ms = ms(options.lifetime);
     sluice_error error;
     if (sluice_post_call(agent_, &call, &error) != 0) throw Error(error);
@@ -203,15 +199,7 @@ class Calls {
   template <class OnPart>
   void stream(const std::string& to, std::string_view data, OnPart on_part,
               const CallOptions& options = {}) {
-    Pending pending = submit(to, data, options, SLUICE_ANSWER_WANTED | SLUICE_PART);
-    for (sluice_event event; pending.next(event);) {
-      if (event.kind == SLUICE_EVENT_FAILED) throw Error(event.error);
-      const Message part(event.message);
-      constexpr std::uint32_t kLastPart = SLUICE_PART | SLUICE_LAST;
-      const bool is_end =
-          event.kind == SLUICE_EVENT_REPLY || (part.get()->flags & kLastPart) == kLastPart;
-      if (!is_end || !part.text().empty()) on_part(part);
-    }
+    read_parts(submit(to, data, options, SLUICE_ANSWER_WANTED | SLUICE_PART), on_part);
   }
   template <class OnPart, class Time,
             class = std::enable_if_t<std::is_convertible_v<Time, Timeout>>>
@@ -296,9 +284,7 @@ class Calls {
   }
   Message request(const std::string& to, std::string_view data, Timeout timeout,
                   Conversation conversation) {
-    return submit(to, data, CallOptions{timeout, {}, false, conversation},
-                  SLUICE_ANSWER_WANTED | SLUICE_BORROW)
-        .get();
+    return request(to, data, CallOptions{timeout, {}, false, conversation});
   }
 
   // These subscribe to and unsubscribe from selectors. A selector such as "order.customer=4711"
@@ -371,13 +357,16 @@ class Calls {
   explicit Calls(sluice_agent* agent) : agent_(agent) {}
 
  private:
-  friend class agent_7::Job;
+  friend class agent_5::CallsWithContext;
+  friend class agent_5::Job;
 
   // Returns the message whose handler runs in this thread, or nullptr.
   static const sluice_message* handled() noexcept { return work_of_this_thread().message; }
 
-  static sluice_call call_of(const std::string& to, std::string_view data,
-                             const CallOptions& options) {
+  // The linker keeps one copy of this function for code built with any release's headers, and the
+  // return type is no part of its symbol. The name therefore contains the size of the result.
+  static sluice_call make_call_120(const std::string& to, std::string_view data,
+                                   const CallOptions& options) noexcept {
     sluice_call call{};
     call.size = sizeof call;
     call.to = to.c_str();
@@ -400,14 +389,6 @@ class Calls {
       call.tracestate = options.tracestate.c_str();
       call.flags |= SLUICE_TRACESTATE;
     }
-    if (options.metadata.is_set()) {
-      call.metadata = options.metadata.c_str();
-      call.flags |= SLUICE_METADATA;
-    }
-    if (options.for_user) {
-      call.for_user = c_string_of(*options.for_user);
-      call.flags |= SLUICE_FOR_USER;
-    }
     if (options.trace) call.flags |= SLUICE_TRACE;
     if (options.repeatable) call.flags |= SLUICE_REPEATABLE;
     if (call.wait_ms != 0 || call.silence_ms != 0) call.flags |= SLUICE_PATIENT;
@@ -415,13 +396,37 @@ class Calls {
   }
 
   Pending submit(const std::string& to, std::string_view data, const CallOptions& options,
-                 std::uint32_t flags) {
-    sluice_call call = call_of(to, data, options);
+                 std::uint32_t flags, const CallContext& context = {}) {
+    sluice_call call = make_call_120(to, data, options);
+    add_context(call, context);
     call.flags |= flags | SLUICE_AWAITED;
     sluice_error error;
     const std::uint64_t id = sluice_submit(agent_, &call, &error);
     if (id == 0) throw Error(error);
     return Pending(agent_, id);
+  }
+  // The library borrows the payload instead of copying it, so the call must end on every path.
+  Message submit_and_wait(const std::string& to, std::string_view data, const CallOptions& options,
+                          std::uint32_t flags, const CallContext& context = {}) {
+    Pending pending = submit(to, data, options, flags | SLUICE_BORROW, context);
+    const std::uint64_t id = pending.id_;
+    try {
+      return pending.get();
+    } catch (const std::logic_error&) {
+      sluice_cancel(agent_, id);
+      throw;
+    }
+  }
+  template <class OnPart>
+  static void read_parts(Pending pending, OnPart& on_part) {
+    for (sluice_event event; pending.next(event);) {
+      if (event.kind == SLUICE_EVENT_FAILED) throw Error(event.error);
+      const Message part(event.message);
+      constexpr std::uint32_t kLastPart = SLUICE_PART | SLUICE_LAST;
+      const bool is_end =
+          event.kind == SLUICE_EVENT_REPLY || (part.get()->flags & kLastPart) == kLastPart;
+      if (!is_end || !part.text().empty()) on_part(part);
+    }
   }
 
   void change_selectors(decltype(&sluice_want) change, const std::vector<std::string>& selectors,
@@ -476,5 +481,5 @@ class Calls {
 };
 
 }  // namespace agent_detail
-}  // namespace agent_7
+}  // namespace agent_5
 }  // namespace sluice

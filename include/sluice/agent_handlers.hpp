@@ -17,7 +17,7 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_7 {
+inline namespace agent_5 {
 namespace agent_detail {
 
 // Recognises copies of a function pointer, of std::ref(), and of a lambda whose captures can be
@@ -190,5 +190,5 @@ class HandlerTable {
 };
 
 }  // namespace agent_detail
-}  // namespace agent_7
+}  // namespace agent_5
 }  // namespace sluice

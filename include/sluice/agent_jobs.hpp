@@ -21,7 +21,7 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_7 {
+inline namespace agent_5 {
 
 struct JobOptions {
   // Submissions of one service with the same idempotency key are one job. The default is random.
@@ -39,9 +39,6 @@ struct JobOptions {
   // These two concern only the submission.
   std::chrono::milliseconds timeout = {};
   std::chrono::milliseconds wait = {};  // This limits the wait for sluice-jobs. 0 means 20 s.
-  // These two have the same meaning as in CallOptions, and apply to each attempt.
-  MetadataOption metadata = {};
-  std::optional<std::string> for_user = {};
 };
 
 struct JobStatus {
@@ -106,18 +103,18 @@ class Job {
 
  private:
   friend class Agent;
+  friend class CallsWithContext;
 
   static Job submit(sluice_agent* agent, const std::string& to, std::string_view data,
-                    const JobOptions& options) {
+                    const JobOptions& options, const CallContext& context = {}) {
     if (options.key && options.key->find('\0') != std::string::npos)
       throw std::invalid_argument("the key of a job contains a zero byte");
     CallOptions common{options.timeout,      options.priority, false,
                        options.conversation, options.type,     options.wait};
     common.traceparent = options.traceparent;
     common.tracestate = options.tracestate;
-    common.metadata = options.metadata;
-    common.for_user = options.for_user;
-    const sluice_call call = agent_detail::Calls::call_of(to, data, common);
+    sluice_call call = agent_detail::Calls::make_call_120(to, data, common);
+    agent_detail::add_context(call, context);
     sluice_job_options terms{};
     terms.size = sizeof terms;
     terms.key = options.key ? options.key->c_str() : nullptr;
@@ -184,5 +181,5 @@ class Job {
   std::string id_;
 };
 
-}  // namespace agent_7
+}  // namespace agent_5
 }  // namespace sluice

@@ -1,7 +1,5 @@
-// This part of the C++17 interface encodes the metadata of a call. Programs include
+// This part of the C++17 interface describes the metadata and the user of a call. Programs include
 // sluice/agent.hpp. Its classes are plain values, which any thread may use.
-//
-//   agent.request("@store/get", key, {.metadata = {{"request", "7"}}});  // C++20
 #pragma once
 
 #include <sluice/agent.h>
@@ -16,7 +14,7 @@
 #include <utility>
 
 namespace sluice {
-inline namespace agent_7 {
+inline namespace agent_5 {
 
 namespace agent_detail {
 
@@ -32,7 +30,7 @@ inline const char* c_string_of(const std::string& text) {
 
 }  // namespace agent_detail
 
-// This is the type of the option `metadata`. By default, a call inherits its parent's metadata. The
+// This is the type of CallContext::metadata. By default, a call inherits its parent's metadata. The
 // constructors throw an Error with SLUICE_INVALID if the entries are invalid or too large.
 class MetadataOption {
  public:
@@ -61,5 +59,28 @@ class MetadataOption {
   std::optional<std::string> text_;
 };
 
-}  // namespace agent_7
+// A handler's requests, sends and jobs inherit these two values, unless they are detached. A value
+// that is given to Agent::with() replaces the inherited one, and an empty map or string means none.
+struct CallContext {
+  MetadataOption metadata = {};
+  std::optional<std::string> for_user = {};  // This is SERVICE/NAME, which the pass must cover.
+};
+
+namespace agent_detail {
+
+// The call then points into the context.
+inline void add_context(sluice_call& call, const CallContext& context) {
+  if (context.metadata.is_set()) {
+    call.metadata = context.metadata.c_str();
+    call.flags |= SLUICE_METADATA;
+  }
+  if (context.for_user) {
+    call.for_user = c_string_of(*context.for_user);
+    call.flags |= SLUICE_FOR_USER;
+  }
+}
+
+}  // namespace agent_detail
+
+}  // namespace agent_5
 }  // namespace sluice

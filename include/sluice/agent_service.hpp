@@ -22,7 +22,7 @@
 #include <utility>
 
 namespace sluice {
-inline namespace agent_7 {
+inline namespace agent_5 {
 namespace agent_detail {
 
 class Service {
@@ -193,5 +193,5 @@ class Service {
 };
 
 }  // namespace agent_detail
-}  // namespace agent_7
+}  // namespace agent_5
 }  // namespace sluice

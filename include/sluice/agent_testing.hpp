@@ -20,7 +20,7 @@
 #include <vector>
 
 namespace sluice {
-inline namespace agent_7 {
+inline namespace agent_5 {
 
 // Holds what the requester would have received.
 struct TestReply {
@@ -122,5 +122,5 @@ TestReply test_handle(Handler handler, TestMessage&& message) {
   return request.reply();
 }
 
-}  // namespace agent_7
+}  // namespace agent_5
 }  // namespace sluice

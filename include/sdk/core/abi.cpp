@@ -22,13 +22,14 @@
 namespace sluice::agentlib {
 namespace {
 
-// SLUICE_COMPRESS_ENCRYPTED has no field of its own, because a program that does not clear the
-// struct could then enable it by accident. Its value is far above any useful threshold.
+// The choice for encrypted messages has no field of its own, because a program that does not clear
+// the struct could then enable it by accident. Both values are far above any useful threshold.
 Status set_compression(Identity& identity, std::uint32_t option) {
-  if (const std::uint32_t threshold = option - SLUICE_COMPRESS_ENCRYPTED;
-      threshold <= SLUICE_MAX_MESSAGE_BYTES) {
-    identity.compress_encrypted = true;
-    option = threshold;
+  for (const std::uint32_t choice :
+       {std::uint32_t{SLUICE_COMPRESS_ENCRYPTED}, std::uint32_t{SLUICE_COMPRESS_PLAINTEXT_ONLY}}) {
+    if (option - choice > SLUICE_MAX_MESSAGE_BYTES) continue;
+    identity.compress_encrypted = choice == SLUICE_COMPRESS_ENCRYPTED;
+    option -= choice;
   }
   if (option != 0) identity.compress = option;
   if (identity.compress != 0 || !identity.compress_encrypted) return {};

@@ -71,6 +71,8 @@ class FragmentWriter : public MessageWriter {
  public:
   using MessageWriter::MessageWriter;
 
+  std::uint32_t packet() const noexcept { return raw().packet.get(); }
+  std::uint32_t offset() const noexcept { return raw().offset.get(); }
   void set_offset(std::uint32_t offset) noexcept { raw().offset.set(offset); }
   // This replaces the timeout, which replies and later chunks do not have.
   void set_chunk_number(std::uint32_t number) noexcept { raw().extra.set(number); }

@@ -13,4 +13,14 @@ inline constexpr std::uint32_t kMtu = 0xffff;
 inline constexpr std::uint32_t kNoRules = 1U << 16;  // The agent's tenant has no content rules.
 inline constexpr std::uint32_t kNoRate = 1U << 17;   // The agent's tenant has no rate limit.
 
+// Returns the size of the largest datagram that fits the MTU, with IPv4 or IPv6.
+constexpr std::uint32_t datagram_bytes(std::uint32_t given) noexcept {
+  constexpr std::uint32_t kHeaderBytes = 48;
+  return (given & kMtu) > kHeaderBytes ? (given & kMtu) - kHeaderBytes : 0;
+}
+
+// A packet of more bytes is longer than any jumbo frame, so it was joined. Routers take it as proof
+// that its sender accepts joined packets. Released routers and agents depend on this value.
+inline constexpr std::uint32_t kJoinProofBytes = 10'000;
+
 }  // namespace sluice::terms

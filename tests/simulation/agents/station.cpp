@@ -60,9 +60,14 @@ Station::Station(Testbed& testbed, EngineOptions options)
       driver_(identity_of(testbed, name_), completed(std::move(options), id_), std::nullopt,
               *this) {}
 
-std::uint64_t Station::submit(const Station& to, Payload payload, std::uint64_t timeout_s,
+void Station::serve(const std::string& capability) {
+  driver_.session().serve(capability, now_ns()).value();
+  step();
+}
+
+std::uint64_t Station::submit(const Target& to, Payload payload, std::uint64_t timeout_s,
                               CallOptions options) {
-  options.to = {.id = to.id()};
+  options.to = to;
   options.payload = std::move(payload);
   if (timeout_s != 0) options.deadline_ns = now_ns() + (timeout_s * kNsPerSecond);
   ++open_calls;
@@ -73,21 +78,25 @@ std::uint64_t Station::submit(const Station& to, Payload payload, std::uint64_t 
 }
 
 std::uint64_t Station::send_message(const Station& to, std::size_t bytes, std::uint64_t timeout_s) {
-  return submit(to, payload_of(bytes, now_ns()), timeout_s, {});
+  return submit({to.id()}, payload_of(bytes, now_ns()), timeout_s, {});
 }
 
 std::uint64_t Station::request(const Station& to, std::uint64_t timeout_s) {
-  return submit(to, payload_of(10, now_ns()), timeout_s, {.flags = SLUICE_ANSWER_WANTED});
+  return submit({to.id()}, payload_of(10, now_ns()), timeout_s, {.flags = SLUICE_ANSWER_WANTED});
+}
+
+std::uint64_t Station::request(const Target& to, std::uint32_t flags) {
+  return submit(to, payload_of(10, now_ns()), 60, {.flags = SLUICE_ANSWER_WANTED | flags});
 }
 
 std::uint64_t Station::send_compressible(const Station& to, std::string_view text) {
   const Bytes bytes = std::as_bytes(std::span(text));
-  return submit(to, Payload::copy(bytes), 60, {.compressed = compress(bytes).value()});
+  return submit({to.id()}, Payload::copy(bytes), 60, {.compressed = compress(bytes).value()});
 }
 
 Station::Stream& Station::open_stream(const Station& to) {
   Stream& stream = streams_.emplace_back();
-  stream.call = submit(to, payload_of(10, now_ns()), 0,
+  stream.call = submit({to.id()}, payload_of(10, now_ns()), 0,
                        {.flags = SLUICE_ANSWER_WANTED | SLUICE_PART, .events = &stream.chunks});
   return stream;
 }

@@ -48,9 +48,11 @@ class Station final : public Network {
 
   const Id& id() const noexcept { return id_; }
   Engine& engine() noexcept { return driver_.engine(); }
+  void serve(const std::string& capability);
   // These return the call. A timeout of 0 means none.
   std::uint64_t send_message(const Station& to, std::size_t bytes, std::uint64_t timeout_s = 60);
   std::uint64_t request(const Station& to, std::uint64_t timeout_s = 60);
+  std::uint64_t request(const Target& to, std::uint32_t flags = 0);
   // Gives the engine both forms of the message, as the library does with the option `compress`.
   std::uint64_t send_compressible(const Station& to, std::string_view text);
   Stream& open_stream(const Station& to);
@@ -90,7 +92,7 @@ class Station final : public Network {
   };
 
   std::uint64_t now_ns() const noexcept { return testbed_.now_ns(); }
-  std::uint64_t submit(const Station& to, Payload payload, std::uint64_t timeout_s,
+  std::uint64_t submit(const Target& to, Payload payload, std::uint64_t timeout_s,
                        CallOptions options);
   void handle(const Event& event);
   void write_chunks(std::uint64_t request);

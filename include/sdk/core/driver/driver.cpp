@@ -1,6 +1,7 @@
 #include "sdk/core/driver/driver.hpp"
 
 #include <algorithm>
+#include <array>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -31,6 +32,13 @@ Datagram echo_request(Engine& engine, const Id& router, std::uint64_t now_ns) {
   out.head.envelope.flags = message_flag::kNotify;
   out.head.envelope.routing_key.set(now_ns);
   return out;
+}
+
+Datagram padded(Datagram echo, std::size_t padding_bytes) {
+  static constexpr std::array<std::byte, JoinProof::kMaxDatagramBytes> kPadding{};
+  echo.body = std::span(kPadding).first(padding_bytes);
+  echo.head.envelope.payload_length.set(static_cast<std::uint16_t>(padding_bytes));
+  return echo;
 }
 
 Datagram load_report(Engine& engine, std::uint8_t busy, std::uint64_t now_ns) {
@@ -71,6 +79,7 @@ Driver::Driver(Identity identity, const EngineOptions& options, std::optional<Se
 std::uint64_t Driver::submit(CallOptions&& options, std::uint64_t now_ns) {
   options.is_member = options.to.capability && session_.offers_any() &&
                       session_.capability_of(load<Big64>(options.to.id.bytes.data()).get());
+  options.reroutes_eager |= session_.identity().reroutes_eager;
   if (options.expression.empty()) return engine_.submit(std::move(options), now_ns);
   std::string expression = options.expression;
   const std::uint64_t id = engine_.submit(std::move(options), now_ns);
@@ -214,7 +223,7 @@ void Driver::set_routers(const RouterList& list, std::uint64_t now_ns) {
 std::uint64_t Driver::next_ns() const noexcept {
   return std::min({engine_.next_ns(), session_.next_ns(), routers_[router_].watch.next_ns(),
                    load_due_ns_, silence_.long_ns(), channels_.next_ns(), reporter_.next_ns(),
-                   lookups_due_ns_, drain_check_.due_ns, terms_due_ns(),
+                   lookups_due_ns_, drain_check_.due_ns, terms_due_ns(), join_proof_.next_ns(),
                    publisher_ ? publisher_->next_ns() : kNever});
 }
 
@@ -229,6 +238,7 @@ void Driver::advance(std::uint64_t now_ns) {
   measure_load(now_ns);
   watch_router(now_ns);
   follow_registration(now_ns);
+  follow_join_proof(now_ns);
   follow_denial(now_ns);
   follow_silence(now_ns);
   if (sealer_) sealer_->follow(now_ns);
@@ -434,7 +444,11 @@ void Driver::measure_round_trip(std::size_t index, const Envelope& answer, std::
   } else if (type == MessageType::kEchoReply && answer.source == router.id) {
     const std::uint64_t sent_ns = answer.routing_key.get();
     if (sent_ns < now_ns) router.watch.measured(now_ns - sent_ns);
-    if (index == router_ && sent_ns <= now_ns) handle_terms(answer.sequence.get(), sent_ns, now_ns);
+    if (index == router_ && sent_ns <= now_ns) {
+      handle_terms(answer.sequence.get(), sent_ns, now_ns);
+      join_proof_.handle_reply(sent_ns, answer.payload_length.get(), now_ns);
+      send_join_proof(answer.sequence.get(), now_ns);
+    }
   }
   engine_.router().round_trip_ns = routers_[router_].watch.round_trip_ns();
 }
@@ -445,7 +459,6 @@ std::uint64_t Driver::terms_due_ns() const noexcept {
 }
 
 void Driver::handle_terms(std::uint32_t given, std::uint64_t asked_ns, std::uint64_t now_ns) {
-  constexpr std::uint32_t kHeaderBytes = 48;
   const auto until_ns = [given](std::uint32_t needed, std::uint64_t from_ns) {
     return (given & needed) == needed ? from_ns + kTermsNs : 0;
   };
@@ -453,9 +466,8 @@ void Driver::handle_terms(std::uint32_t given, std::uint64_t asked_ns, std::uint
   router.runs_until_ns = until_ns(terms::kNoRules, asked_ns);
   router.shares_until_ns = until_ns(terms::kNoRules | terms::kNoRate, asked_ns);
   router.shares_encrypted_until_ns = until_ns(terms::kNoRules | terms::kNoRate, now_ns);
-  const std::uint32_t mtu = std::max(given & terms::kMtu, kHeaderBytes);
-  const std::uint32_t bytes =
-      std::max(engine_.options().datagram_bytes, std::min(interface_bytes_, mtu - kHeaderBytes));
+  const std::uint32_t bytes = std::max(engine_.options().datagram_bytes,
+                                       std::min(interface_bytes_, terms::datagram_bytes(given)));
   router.jumbo_bytes = bytes > PathSize::kUsualMtu ? bytes : 0;
   if (given != 0) mtu_questions_ = 0;
 }
@@ -464,6 +476,7 @@ void Driver::handle_terms(std::uint32_t given, std::uint64_t asked_ns, std::uint
 void Driver::forget_terms() {
   interface_bytes_ = network_.interface_bytes(router_);
   handle_terms(0, 0, 0);
+  join_proof_.restart();
   mtu_questions_ =
       interface_bytes_ > std::max(engine_.options().datagram_bytes, PathSize::kUsualMtu) ? 3 : 0;
 }
@@ -472,6 +485,28 @@ void Driver::send_echo(std::size_t router, std::uint64_t now_ns) {
   if (routers_[router].id == Id{}) return;  // an agent that does not register may never learn it
   const Datagram out = echo_request(engine_, routers_[router].id, now_ns);
   std::ignore = network_.send(router, std::span(&out, 1));
+}
+
+void Driver::handle_unjoined_burst(std::size_t router, std::uint64_t now_ns) {
+  if (router == router_ && session_.is_registered() && join_proof_.handle_burst(now_ns))
+    send_echo(router, now_ns);
+}
+
+void Driver::send_join_proof(std::uint32_t given, std::uint64_t now_ns) {
+  const auto packet = join_proof_.handle_terms(given, engine_.options().datagram_bytes, now_ns,
+                                               routers_[router_].watch.round_trip_ns());
+  if (!packet || !session_.is_registered()) return;
+  const Datagram echo = padded(echo_request(engine_, routers_[router_].id, now_ns),
+                               packet->datagram_bytes - kEnvelopeBytes);
+  std::ignore = network_.send(router_, std::vector(packet->datagrams, echo));
+}
+
+void Driver::follow_join_proof(std::uint64_t now_ns) {
+  const JoinProof::Step step = join_proof_.advance(now_ns);
+  if (step == JoinProof::Step::kNothing || !session_.is_registered()) return;
+  if (step == JoinProof::Step::kQuery) return send_echo(router_, now_ns);
+  network_.send_with_checksum(router_, padded(echo_request(engine_, routers_[router_].id, now_ns),
+                                              JoinProof::kWithdrawalPaddingBytes));
 }
 
 // Probes the first router while it is silent, and leaves it if that stays so.

@@ -17,6 +17,7 @@
 
 #include "sdk/core/driver/call_reporter.hpp"
 #include "sdk/core/driver/held_posts.hpp"
+#include "sdk/core/driver/join_proof.hpp"
 #include "sdk/core/driver/network.hpp"
 #include "sdk/core/driver/post_filter.hpp"
 #include "sdk/core/driver/router_watch.hpp"
@@ -101,6 +102,14 @@ class Driver {
   // Handles a received datagram, which also shows that its router is alive. Passes it to the
   // engine, the session, the reporter or a lookup, and answers echo requests.
   void take(std::size_t router, Bytes datagram, std::uint64_t now_ns);
+  // Call this after take() for a burst of equally long datagrams that were not joined, if the
+  // network can send joined packets. The agent may then send a JoinProof.
+  void handle_unjoined_burst(std::size_t router, std::uint64_t now_ns);
+  // Call this after take() for packets that were received together, if any of them was joined.
+  void handle_joined(std::size_t router, std::size_t packets, std::size_t bytes,
+                     std::uint64_t now_ns) noexcept {
+    if (router == router_) join_proof_.handle_joined(packets, bytes, now_ns);
+  }
   // Call this when receiving from a router fails, for example because nobody listens there. If it
   // is the first router, the session checks it with a registration.
   void handle_error(std::size_t router, std::uint64_t now_ns);
@@ -208,6 +217,10 @@ class Driver {
   // Sends an echo request if the router's id is known. The reply gives the round trip and the
   // terms.
   void send_echo(std::size_t router, std::uint64_t now_ns);
+  // Sends the JoinProof, if one waits for these terms.
+  void send_join_proof(std::uint32_t given, std::uint64_t now_ns);
+  // Sends the query or the withdrawal that the JoinProof has due.
+  void follow_join_proof(std::uint64_t now_ns);
   // Applies the router's terms (sluice/wire/terms.hpp) to the engine: the size of jumbo frames, and
   // whether messages may be batched, which holds for 100 ms from `asked_ns`.
   void handle_terms(std::uint32_t given, std::uint64_t asked_ns, std::uint64_t now_ns);
@@ -274,6 +287,7 @@ class Driver {
   // The program has been warned of an outage, but not yet told of its end.
   bool has_reported_silence_ = false;
   Silence silence_;
+  JoinProof join_proof_;
   PostFilter post_filter_;
   HeldPosts held_posts_;
   // The failure that was last given to Engine::set_denial().

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <span>
+#include <tuple>
 
 #include "sdk/core/engine/common/datagram.hpp"
 #include "sluice/base/result.hpp"
@@ -21,6 +22,10 @@ class Network {
 
   // Sends the datagrams in order. They can be lost, also without an error.
   virtual Status send(std::size_t router, std::span<const Datagram> datagrams) = 0;
+  // Sends a datagram whose UDP checksum is not left to the NIC, and ignores errors.
+  virtual void send_with_checksum(std::size_t router, const Datagram& datagram) {
+    std::ignore = send(router, std::span(&datagram, 1));
+  }
   // Switches to another source address if the host's address has changed. Returns whether it did.
   virtual bool choose_source(std::size_t router) = 0;
   // Returns the largest datagram that is certain to fit the path to the router.

@@ -238,6 +238,12 @@ bool Demultiplexer::handle_unreadable(Bytes datagram, std::uint64_t now_ns) {
 }
 
 void Demultiplexer::handle_notice(const Received& in, std::uint64_t now_ns) {
+  if (reports_closed_port(in.envelope) && in.payload.size() == sizeof(ClosedPort)) {
+    const auto refused = load<ClosedPort>(in.payload.data());
+    if (Peer* peer = transport_.peers().find(refused.destination))
+      return caller_.recovery().handle_closed_port(*peer, refused, now_ns);
+    return caller_.recovery().handle_closed_port(refused, now_ns);
+  }
   if (in.payload.size() < kNoticePayloadBytes) return;
   const auto about = load<Envelope>(in.payload.data());
   if (about.source != inputs_.options.self ||

@@ -20,7 +20,7 @@ void Engine::submit_post(CallOptions&& options, std::uint64_t now_ns) {
   submit(std::move(options), now_ns);
 }
 
-bool Engine::expands(const Id& agent) const noexcept {
+bool Engine::may_compress_for(const Id& agent) const noexcept {
   const Peer* peer = transport_.peers().find(agent);
   return peer != nullptr && inputs_.options.may_compress_for(*peer);
 }
@@ -42,6 +42,7 @@ std::optional<Event> Engine::take_event(bool own) {
   if (own) {
     if (!events_.own().empty()) events_.own().pop_into(event);
   } else if (MessagePtr message = server_.handlers().fetch()) {
+    if (message->context && message->context->user) tally_.record_delegating_caller();
     event.emplace();
     event->id = message->id;
     event->message = std::move(message);

@@ -65,7 +65,7 @@ class Engine {
     return caller_.calls().may_compress_chunks(call);
   }
   // Returns whether the agent is known to accept compressed payloads, and may get them.
-  bool expands(const Id& agent) const noexcept;
+  bool may_compress_for(const Id& agent) const noexcept;
   // Returns the default values for an unknown agent.
   ReceiverStatus receiver_status(const Id& agent) const {
     const Peer* peer = transport_.peers().find(agent);
@@ -124,8 +124,8 @@ class Engine {
   bool has_room(std::uint64_t request) const noexcept {
     return server_.requests().has_room(request);
   }
-  // Returns whether the request's caller accepts a compressed reply.
-  bool expands(std::uint64_t request) const noexcept {
+  // Returns whether the request's caller accepts a compressed reply, and may get one.
+  bool may_compress_reply(std::uint64_t request) const noexcept {
     return server_.requests().may_compress(request);
   }
   // Frees the slot that a cancelled request has kept; see EngineOptions::holds_cancelled_slots.

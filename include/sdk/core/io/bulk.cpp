@@ -63,7 +63,8 @@ int send_some(int fd, std::span<const Datagram> datagrams, bool joins) noexcept 
     const std::size_t first = vector;
     header.msg_iov = &vectors[first];
     for (const Datagram& out : datagrams.subspan(i, count)) {
-      vectors[vector++] = {const_cast<Datagram::Head*>(&out.head), out.head_bytes};
+      if (out.head_bytes != 0)
+        vectors[vector++] = {const_cast<Datagram::Head*>(&out.head), out.head_bytes};
       if (!out.body.empty())
         vectors[vector++] = {const_cast<std::byte*>(out.body.data()), out.body.size()};
     }
@@ -130,12 +131,16 @@ int Inbox::receive(int fd) {
                           .msg_controllen = sizeof controls[i],
                           .msg_flags = 0};
   }
-  datagrams_.clear();
+  clear();
   const int slots = ::recvmmsg(fd, headers.data(), kSlots, 0, nullptr);
+  constexpr std::size_t kMinBurst = 4;
+  std::size_t burst = 0;
   for (int i = 0; i < slots; ++i) {
     mmsghdr& header = headers[static_cast<std::size_t>(i)];
     Bytes rest(static_cast<const std::byte*>(header.msg_hdr.msg_iov->iov_base), header.msg_len);
     const std::size_t size = joined_size(header.msg_hdr);
+    if (size != 0 || (burst != 0 && rest.size() != datagrams_.back().size())) burst = 0;
+    if (size == 0 && ++burst == kMinBurst) has_unjoined_burst_ = true;
     for (; size != 0 && rest.size() > size; rest = rest.subspan(size))
       datagrams_.push_back(rest.first(size));
     datagrams_.push_back(rest);

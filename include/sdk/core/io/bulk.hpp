@@ -25,6 +25,7 @@ class Outbox {
   int send(int fd, std::span<const Datagram> datagrams) noexcept;
   // Call this when the route has changed: the new interface may support joined datagrams.
   void try_again() noexcept { joins_ = true; }
+  bool joins() const noexcept { return joins_; }
 
  private:
   // UDP_SEGMENT is used. This is cleared when the kernel accepts only single datagrams.
@@ -44,13 +45,20 @@ class Inbox {
   int receive(int fd);
   // The datagrams of the last receive(), valid until the next one.
   std::span<const Bytes> datagrams() const noexcept { return datagrams_; }
-  void clear() noexcept { datagrams_.clear(); }
+  // Returns whether the last receive() got several equally long datagrams in a row, which could
+  // have been joined but were not.
+  bool has_unjoined_burst() const noexcept { return has_unjoined_burst_; }
+  void clear() noexcept {
+    datagrams_.clear();
+    has_unjoined_burst_ = false;
+  }
 
  private:
   static constexpr std::size_t kSlotBytes = 65536;
 
   std::unique_ptr<std::byte[]> memory_;  // the kernel gives pages only to slots that are used
   std::vector<Bytes> datagrams_;
+  bool has_unjoined_burst_ = false;
 };
 
 }  // namespace sluice::agentlib

@@ -35,12 +35,12 @@ std::uint32_t Core::forks() noexcept {
 Core::Core(Identity identity, RouterFinder finder, Links links, const EngineOptions& options,
            std::optional<Sealer> sealer)
     : id_(identity.id),
-      compress_from_(options.compresses ? identity.compress : 0),
+      compress_from_(options.compress_from),
       finder_(std::move(finder)),
       links_(std::move(links)),
       driver_(std::move(identity), options, std::move(sealer), links_),
       wake_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
-      release_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)) {
+      alarm_(::timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC)) {
   engine_.access().guard_aliases();
 }
 
@@ -64,6 +64,8 @@ Result<std::shared_ptr<Core>> Core::open(Identity identity, CoreOptions options)
   // The engine does not know that payload keys encrypt all of its messages.
   engine.compresses =
       identity.compress != 0 && (identity.payload_keys.empty() || identity.compress_encrypted);
+  constexpr std::uint32_t kOneDatagram = 1400;  // Compressing less would save no datagram.
+  if (engine.compresses) engine.compress_from = std::max(identity.compress, kOneDatagram);
   engine.datagram_bytes = links.datagram_bytes(router);
   std::optional<Sealer> sealer;
   if (!identity.payload_keys.empty()) {
@@ -85,7 +87,7 @@ Result<std::shared_ptr<Core>> Core::open(Identity identity, CoreOptions options)
 }
 
 Status Core::start(std::uint64_t deadline_ns) {
-  if (!wake_ || !release_) {
+  if (!wake_ || !alarm_) {
     return fail(ErrorCode::kInternal, "the agent cannot get a file descriptor: " +
                                           std::generic_category().message(errno));
   }
@@ -222,8 +224,7 @@ Status Core::post(const Target& to, Bytes payload, std::uint16_t type, const Pos
 }
 
 bool Core::may_compress(Bytes payload) const noexcept {
-  constexpr std::size_t kOnePiece = 1400;  // a smaller one saves no datagram
-  return compress_from_ != 0 && payload.size() >= std::max<std::size_t>(compress_from_, kOnePiece);
+  return compress_from_ != 0 && payload.size() >= compress_from_;
 }
 
 // Compresses without the lock, because it takes time and other threads need not wait.
@@ -231,7 +232,7 @@ void Core::compress_for(CallOptions& options) {
   if (!may_compress(options.payload.bytes())) return;
   if (!options.to.capability) {
     const std::lock_guard guard(mutex_);
-    if (!engine_.expands(options.to.id)) return;
+    if (!engine_.may_compress_for(options.to.id)) return;
   }
   if (auto compressed = compress(options.payload.bytes())) {
     options.compressed = std::move(*compressed);
@@ -242,7 +243,7 @@ Payload Core::reply_payload(Message& request, Bytes bytes) {
   bool compresses = may_compress(bytes);
   if (compresses) {
     const std::lock_guard guard(mutex_);
-    compresses = engine_.expands(request.id);
+    compresses = engine_.may_compress_reply(request.id);
   }
   if (compresses) {
     if (auto compressed = compress(bytes)) return std::move(*compressed);

@@ -22,7 +22,9 @@
 
 #include "sdk/core/driver/driver.hpp"
 #include "sdk/core/io/links.hpp"
+#include "sdk/core/io/reader_election.hpp"
 #include "sdk/core/io/router_finder.hpp"
+#include "sdk/core/io/spin_policy.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/unique_fd.hpp"
 
@@ -157,12 +159,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::uint64_t next_save() noexcept { return ++saves_; }
 
  private:
-  // The initial and largest value of `saved_ns_`.
-  static constexpr std::uint64_t kTrialNs = 5 * kNsPerMs;
-
   using Lock = std::unique_lock<std::mutex>;
-  // The kind of thread that currently reads the sockets.
-  enum class Reader : std::uint8_t { kNone, kProgram, kLibrary };
+  using Reader = ReaderElection::Reader;
   // A thread that waits while another one reads.
   struct Waiter {
     std::condition_variable wake;
@@ -196,7 +194,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
     bool reads = false;
 
     ~Turn() {
-      if (reads) core.reader_ = Reader::kNone;
+      if (reads) core.election_.release(Reader::kProgram);
       core.leave();
     }
   };
@@ -237,15 +235,14 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
       is_done = done();
     }
     while (!is_done && !closing_ && monotonic_ns() < deadline_ns) {
-      if (reader_ == Reader::kProgram) {
+      if (const Reader previous = election_.claim(); previous == Reader::kProgram) {
         wait_for_reader(lock, deadline_ns, me);
       } else {
-        if (reader_ == Reader::kLibrary) wake_reader();
-        reader_ = Reader::kProgram;
+        if (previous == Reader::kLibrary) wake_reader(previous);
         turn.reads = true;
         read(lock, deadline_ns, &me);
         turn.reads = false;
-        reader_ = Reader::kNone;
+        election_.release(Reader::kProgram);
       }
       is_done = done();
     }
@@ -279,7 +276,7 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Waits without the lock for a datagram, a wake-up, a timer or the deadline, and then calls
   // step(). If a batch is pending, it only sends that. `me` is null for the library's thread.
   void read(Lock& lock, std::uint64_t deadline_ns, Waiter* me);
-  // If no thread reads, wakes a waiting one or the library's thread to take over.
+  // If no thread reads, wakes a waiting one, or sets the alarm for the library's thread.
   void leave();
   // Sends datagrams and wakes waiting threads. Call this after each change of the engine or the
   // session.
@@ -292,16 +289,15 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Wakes a thread, whether it waits on its condition variable or on the descriptors.
   void wake(Waiter& waiter);
   // Interrupts the wait of the thread or event loop that reads the sockets.
-  void wake_reader() noexcept;
-  // Makes an eventfd readable.
-  static void signal(const UniqueFd& event) noexcept;
+  void wake_reader(Reader reader) noexcept;
+  // Makes `alarm_` readable after this delay, instead of at any earlier setting. 0 cancels it.
+  void set_alarm(std::uint64_t delay_ns) noexcept;
+  // Interrupts the library's thread if it waits on descriptors. A signal handler may call this.
+  void wake_library() noexcept { set_alarm(1); }
   // Busy-polls for up to 50 microseconds. Returns whether there is input, or `wakes_` differs from
   // `wakes`. `lost` gets the longest time for which another thread had the processor.
   bool look(std::span<pollfd> polls, std::uint32_t wakes, std::uint64_t now_ns,
             std::uint64_t& lost) const noexcept;
-  // Adds the gain or loss of one look() to `saved_ns_`. If that is used up, suspends polling for up
-  // to 50 ms.
-  void weigh(std::uint64_t lost_ns, std::uint64_t now_ns) noexcept;
   // Blocks in ppoll() until `until_ns` at most, unless datagrams wait in shared memory.
   void sleep(std::span<pollfd> polls, std::uint64_t now_ns, std::uint64_t until_ns) noexcept;
   // Does one round of work without waiting for input: begins a requested drain, receives, runs the
@@ -347,14 +343,9 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // When the pending batch must be sent.
   std::uint64_t batch_due_ns_ = kNever;
   std::uint64_t looked_ns_ = 0;  // last check of the host's addresses and clock
-  Reader reader_ = Reader::kNone;
-  std::uint32_t in_kernel_ = 0;           // threads that wait in the kernel for datagrams
+  ReaderElection election_;
+  SpinPolicy spin_policy_;
   std::atomic<std::uint32_t> wakes_ = 0;  // how often readers were woken
-  std::uint64_t reads_until_ns_ = 0;      // latest time until which one of them waits
-  std::uint64_t reads_ = 0;               // changes whenever somebody reads
-  bool was_answered_soon_ = false;        // the last wait for datagrams was short
-  std::uint64_t saved_ns_ = kTrialNs;     // by polling, less the time lost: see weigh()
-  std::uint64_t rests_until_ns_ = 0;      // until then, readers sleep without polling
   // The threads that sleep in wait_for_reader().
   std::vector<Waiter*> waiters_;
   Waiter* in_poll_ = nullptr;  // the program's thread that reads, while it waits in the kernel
@@ -368,10 +359,10 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   // Counts the published and queued records, and gives publications their numbers.
   std::uint64_t records_ = 0;
   Fifo<std::uint64_t> ready_calls_;  // calls to report to the event loop
-  // Eventfds that wake the program and the library's thread. With a common one, a thread could
-  // consume the other's wake-up.
+  // An eventfd that wakes the program, and a timerfd that wakes the library's thread. With a common
+  // descriptor, a thread could consume the other's wake-up.
   UniqueFd wake_;
-  UniqueFd release_;
+  UniqueFd alarm_;
   // The result of fd(), and the timerfd in it. Both exist only after the first call of fd().
   UniqueFd epoll_;
   UniqueFd timer_;
@@ -379,10 +370,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   std::uint64_t timer_ns_ = kNever;
   // How many of the links' descriptors are in `epoll_`.
   std::size_t watched_ = 0;
-  // The library's thread waits on this while it does not read.
+  // The library's thread waits on this between two checks of the program.
   std::condition_variable background_;
-  // That thread waits without a timeout, so leave() must wake it.
-  bool background_sleeps_ = false;
   // shut_down() sets this after unregistering, which ends all waits.
   std::atomic<bool> closing_ = false;
   std::atomic<bool> must_drain_ = false;  // from drain() to the next step()
@@ -396,5 +385,8 @@ class Core final : public RequestOwner, public std::enable_shared_from_this<Core
   bool fetches_events_ = false;
   std::thread thread_;
 };
+
+// Makes an eventfd readable. A signal handler may call this.
+void signal_event(const UniqueFd& event) noexcept;
 
 }  // namespace sluice::agentlib

@@ -166,6 +166,15 @@ Status Links::send(std::size_t router, std::span<const Datagram> datagrams) {
   return {};
 }
 
+// Linux computes the checksum itself if a datagram is written in several parts. It discards the
+// first part if the second one fails.
+void Links::send_with_checksum(std::size_t router, const Datagram& datagram) {
+  if (!sockets_[router]) return Network::send_with_checksum(router, datagram);
+  const int fd = sockets_[router]->fd();
+  if (::send(fd, &datagram.head, datagram.head_bytes, MSG_MORE) >= 0)
+    (void)::send(fd, datagram.body.data(), datagram.body.size(), 0);
+}
+
 Result<std::size_t> Links::try_send(std::size_t router, std::span<const agent::Outgoing> messages) {
   if (attachments_[router]) return try_attached(*attachments_[router], messages);
   if (auto ok = open(router); !ok) return std::unexpected(ok.error());
@@ -174,17 +183,20 @@ Result<std::size_t> Links::try_send(std::size_t router, std::span<const agent::O
 
 Result<bool> Links::receive(std::size_t router) {
   received_ = {};
+  packets_if_joined_ = 0;
+  inbox_.clear();
   if (attachments_[router]) {
     in_memory_.clear();
     const bool has_more = attachments_[router]->receive(in_memory_);
     received_ = in_memory_;
     return has_more;
   }
-  inbox_.clear();
   if (!sockets_[router]) return false;
   const int slots = inbox_.receive(sockets_[router]->fd());
   received_ = inbox_.datagrams();
   if (!received_.empty()) errors_[router] = {};
+  if (slots > 0 && std::cmp_less(slots, received_.size()))
+    packets_if_joined_ = static_cast<std::size_t>(slots);
   if (slots < 0 && errno != EAGAIN && errno != EINTR) {
     errors_[router] = {errno, "receiving from"};
     return std::unexpected(agent::detail::socket_error(errno, "receiving from", routers_[router]));

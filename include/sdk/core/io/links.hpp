@@ -43,6 +43,7 @@ class Links final : public Network {
   // Sends the datagrams in order. Those that the kernel does not accept within a few milliseconds
   // are lost.
   Status send(std::size_t router, std::span<const Datagram> datagrams) override;
+  void send_with_checksum(std::size_t router, const Datagram& datagram) override;
   // For messages that nobody repeats: returns how many were taken, without waiting, and joins none.
   // Fails if the first one cannot be sent.
   Result<std::size_t> try_send(std::size_t router, std::span<const agent::Outgoing> messages);
@@ -50,6 +51,13 @@ class Links final : public Network {
   Result<bool> receive(std::size_t router);
   // The datagrams of the last receive(), valid until the next one.
   std::span<const Bytes> received() const noexcept { return received_; }
+  // Returns whether the last receive(), which was for this router, got a burst that its socket
+  // could have received, and could also send, as one joined packet.
+  bool has_unjoined_burst(std::size_t router) const noexcept {
+    return inbox_.has_unjoined_burst() && outboxes_[router].joins();
+  }
+  // Returns how many packets the last receive() got, if any of them was joined, and otherwise 0.
+  std::size_t packets_if_joined() const noexcept { return packets_if_joined_; }
 
   // Attaches to routers on this host again after their restart. Call go_on() with each step and at
   // next_ns(). Returns a router that has become reachable, if there is one.
@@ -116,6 +124,7 @@ class Links final : public Network {
   std::vector<Bytes> in_memory_;
   // Refers to `in_memory_`, or to the datagrams of `inbox_`.
   std::span<const Bytes> received_;
+  std::size_t packets_if_joined_ = 0;
   // Receives the kernel's reports of changed addresses.
   UniqueFd netlink_;
   // How often the sockets had changed their source address at the last follow_addresses().

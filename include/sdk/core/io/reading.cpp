@@ -3,9 +3,8 @@
 #include <span>
 #include <utility>
 
+#include "sdk/core/engine/common/prefetch.hpp"
 #include "sdk/core/io/core.hpp"
-#include "sluice/base/cacheline.hpp"
-#include "sluice/base/prefetch.hpp"
 
 namespace sluice::agentlib {
 namespace {
@@ -13,9 +12,7 @@ namespace {
 // The datagrams of a router on this host lie in the cache of another processor. This begins to
 // bring one here while the previous one is handled.
 void fetch(Bytes datagram) noexcept {
-  const std::size_t bytes = std::min(datagram.size(), agent::kMostPrefetchedBytes);
-  for (std::size_t at = 0; at < bytes; at += kCacheLineBytes)
-    prefetch_near(datagram.data() + at);
+  prefetch_bytes(datagram.data(), std::min(datagram.size(), agent::kMostPrefetchedBytes));
 }
 
 }  // namespace
@@ -25,7 +22,7 @@ std::uint64_t Core::next_ns() const noexcept {
 }
 
 void Core::step(std::uint64_t now_ns) {
-  ++reads_;
+  election_.count_read();
   if (must_drain_.load(std::memory_order_relaxed) && must_drain_.exchange(false)) {
     driver_.drain(now_ns);
   }
@@ -58,10 +55,12 @@ void Core::receive(std::size_t router, std::uint64_t now_ns) {
     const auto more = links_.receive(router);
     if (!more) return driver_.handle_error(router, now_ns);
     std::size_t kept = 0;
+    std::size_t bytes = 0;
     const std::span<const Bytes> datagrams = links_.received();
     for (const Bytes datagram : datagrams) {
       if (kept + 1 < datagrams.size()) fetch(datagrams[kept + 1]);
       driver_.take(router, datagram, now_ns);
+      bytes += datagram.size();
       queued_bytes += datagram.size() + kBufferOverheadBytes;
       if (queued_bytes >= kLongQueueBytes) {
         queued_bytes = 0;
@@ -69,6 +68,9 @@ void Core::receive(std::size_t router, std::uint64_t now_ns) {
       }
       if (++kept % kMostKept == 0) go_on(now_ns);  // acknowledges them, so that the sender goes on
     }
+    if (links_.has_unjoined_burst(router)) driver_.handle_unjoined_burst(router, now_ns);
+    if (const std::size_t packets = links_.packets_if_joined())
+      driver_.handle_joined(router, packets, bytes, now_ns);
     if (!*more) return;
   }
 }
@@ -94,7 +96,7 @@ void Core::add_to_batch(std::uint64_t now_ns, bool is_one_way) {
 // Makes sure that nobody sleeps beyond the next timer.
 void Core::follow_timers() {
   const std::uint64_t next = next_ns();
-  if (next < reads_until_ns_) wake_reader();
+  if (election_.shorten_poll(next)) wake_reader(election_.reader());
   if (epoll_ && next < timer_ns_) set_program_timer();
 }
 
@@ -129,7 +131,7 @@ void Core::hand_out_events() {
   if (in_poll_ != nullptr) tell(*in_poll_);  // another thread has read meanwhile
   for (Waiter* waiter : waiters_)
     tell(*waiter);
-  if (events != 0 && epoll_) wake_reader();
+  if (events != 0 && epoll_) wake_reader(election_.reader());
 }
 
 }  // namespace sluice::agentlib

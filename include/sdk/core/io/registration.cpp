@@ -66,7 +66,7 @@ std::optional<Failure> Core::why_unregistered() {
 
 // Threads that wait in the kernel use the links without the lock, so the news waits for them.
 void Core::change_routers(std::uint64_t now_ns) {
-  if (in_kernel_ != 0) return;
+  if (election_.has_pollers()) return;
   const auto list = finder_.pop_list(session_, now_ns);
   if (!list) return;
   // A child process may keep a socket open, which would then stay in the set.

@@ -13,8 +13,8 @@ void Core::drain() noexcept {
   const int error = errno;
   must_drain_ = true;
   wakes_.fetch_add(1, std::memory_order_relaxed);
-  signal(wake_);
-  signal(release_);
+  signal_event(wake_);
+  wake_library();
   errno = error;
 }
 
@@ -30,8 +30,8 @@ std::string Core::shut_down(std::uint64_t deadline_ns) {
   for (Waiter* waiter : waiters_)
     wake(*waiter);
   background_.notify_all();
-  signal(wake_);
-  signal(release_);
+  signal_event(wake_);
+  wake_library();
   return engine_.tally().pop_warning(0);
 }
 
@@ -49,7 +49,8 @@ void Core::say_goodbye(Lock& lock, std::uint64_t deadline_ns) {
     if (is_last) engine_.cancel_all(now);
     go_on(now);
     if (is_last) return driver_.unregister(monotonic_ns());
-    wait(lock, now + kLookNs, me, [this, reads = reads_] { return reads_ != reads; });
+    const std::uint64_t reads = election_.reads();
+    wait(lock, now + kLookNs, me, [&] { return election_.reads() != reads; });
   }
 }
 

@@ -18,34 +18,44 @@ namespace sluice::agentlib {
 namespace {
 
 constexpr std::size_t kMostDescriptors = 32;
-// Answers often arrive within microseconds, and waking a sleeping processor takes as long. So a
-// thread whose last wait was this short polls for a while before it sleeps.
-constexpr std::uint64_t kSoonNs = 50'000;
-// With a router on this host: if another thread returns the processor within this time, it is
-// probably the other agent handling a batch. A busy thread would keep it for a whole time slice.
-constexpr std::uint64_t kOtherAgentNs = 500'000;
+
+timespec to_timespec(std::uint64_t ns) noexcept {
+  return {static_cast<time_t>(ns / kNsPerSecond), static_cast<long>(ns % kNsPerSecond)};
+}
 
 void clear(const UniqueFd& counter) noexcept {
   std::uint64_t value = 0;
   (void)!::read(counter.get(), &value, sizeof value);
 }
 
+void wait_until_readable(std::unique_lock<std::mutex>& lock, const UniqueFd& descriptor) {
+  pollfd ready{descriptor.get(), POLLIN, 0};
+  lock.unlock();
+  ::poll(&ready, 1, -1);
+  lock.lock();
+}
+
 }  // namespace
 
 void Core::wake(Waiter& waiter) {
-  if (&waiter == in_poll_) return wake_reader();
+  if (&waiter == in_poll_) return wake_reader(election_.reader());
   waiter.is_woken = true;
   waiter.wake.notify_one();
 }
 
-void Core::signal(const UniqueFd& event) noexcept {
+void signal_event(const UniqueFd& event) noexcept {
   const std::uint64_t one = 1;
   (void)!::write(event.get(), &one, sizeof one);
 }
 
-void Core::wake_reader() noexcept {
+void Core::set_alarm(std::uint64_t delay_ns) noexcept {
+  const itimerspec setting{.it_interval = {}, .it_value = to_timespec(delay_ns)};
+  ::timerfd_settime(alarm_.get(), 0, &setting, nullptr);
+}
+
+void Core::wake_reader(Reader reader) noexcept {
   wakes_.fetch_add(1, std::memory_order_relaxed);
-  signal(reader_ == Reader::kLibrary ? release_ : wake_);
+  reader == Reader::kLibrary ? wake_library() : signal_event(wake_);
 }
 
 void Core::wait_for_reader(Lock& lock, std::uint64_t deadline_ns, Waiter& me) {
@@ -62,7 +72,7 @@ void Core::wait_for_reader(Lock& lock, std::uint64_t deadline_ns, Waiter& me) {
   std::erase(waiters_, &me);
 }
 
-// Polls for at most kSoonNs, and returns whether there is something to do. Yields to other threads
+// Polls for at most kSpinNs, and returns whether there is something to do. Yields to other threads
 // in between; `lost` is the longest time for which one of them occupied the processor. Checks the
 // memory shared with routers each time, and the descriptors less often, because only they need a
 // system call.
@@ -70,7 +80,7 @@ bool Core::look(std::span<pollfd> polls, std::uint32_t wakes, std::uint64_t now_
                 std::uint64_t& lost) const noexcept {
   const unsigned every = links_.has_attachments() ? 32 : 1;
   unsigned turn = 0;
-  for (const std::uint64_t until = now_ns + kSoonNs; now_ns < until; ++turn) {
+  for (const std::uint64_t until = now_ns + SpinPolicy::kSpinNs; now_ns < until; ++turn) {
     if (links_.has_input() || wakes_.load(std::memory_order_relaxed) != wakes) return true;
     // A router on this host only signals to programs that are about to sleep, so with a signal
     // pending, sleep() returns at once.
@@ -84,26 +94,8 @@ bool Core::look(std::span<pollfd> polls, std::uint32_t wakes, std::uint64_t now_
   return links_.has_input();
 }
 
-// Polling saves the time of waking up, unless another thread occupies the processor for long. If
-// that costs more than polling has saved, threads sleep at once for a while, and then try polling
-// again.
-void Core::weigh(std::uint64_t lost_ns, std::uint64_t now_ns) noexcept {
-  constexpr std::uint64_t kWakingNs = 10'000;
-  constexpr std::uint64_t kMostRestNs = 50 * kNsPerMs;
-  if (lost_ns <= (links_.has_attachments() ? kOtherAgentNs : kSoonNs)) {
-    saved_ns_ = std::min(saved_ns_ + kWakingNs, kTrialNs);
-  } else if (lost_ns <= saved_ns_) {
-    saved_ns_ -= lost_ns;
-  } else {
-    rests_until_ns_ = now_ns + std::min(20 * lost_ns, kMostRestNs);
-    saved_ns_ = kTrialNs;
-  }
-}
-
 void Core::sleep(std::span<pollfd> polls, std::uint64_t now_ns, std::uint64_t until_ns) noexcept {
-  const std::uint64_t ns = until_ns - std::min(now_ns, until_ns);
-  const timespec limit{static_cast<time_t>(ns / kNsPerSecond),
-                       static_cast<long>(ns % kNsPerSecond)};
+  const timespec limit = to_timespec(until_ns - std::min(now_ns, until_ns));
   if (!links_.prepare_to_sleep()) return;
   ::ppoll(polls.data(), polls.size(), until_ns == kNever ? nullptr : &limit, nullptr);
 }
@@ -112,48 +104,46 @@ void Core::read(Lock& lock, std::uint64_t deadline_ns, Waiter* me) {
   if (batched_ != 0) return go_on(monotonic_ns());  // which may already end the wait
   const std::uint64_t until = std::min(deadline_ns, next_ns());
   const std::uint64_t now = monotonic_ns();
-  if (until > now) {
+  // The wake-up from drain() may have ended an earlier sleep, or have been replaced by the alarm.
+  if (until > now && !must_drain_) {
     std::array<pollfd, kMostDescriptors> polls;
     const auto& descriptors = links_.descriptors();
     const std::size_t count = std::min(descriptors.size(), polls.size() - 1);
     std::copy_n(descriptors.begin(), count, polls.begin());
-    const UniqueFd& wake = me == nullptr ? release_ : wake_;
+    const UniqueFd& wake = me == nullptr ? alarm_ : wake_;
     polls[count] = {wake.get(), POLLIN, 0};
-    ++in_kernel_;
+    if (me != nullptr && election_.cancel_alarm()) set_alarm(0);
+    election_.begin_poll(until);
     if (me != nullptr) in_poll_ = me;
-    reads_until_ns_ = std::max(reads_until_ns_, until);
-    const bool looks = was_answered_soon_ && now >= rests_until_ns_;
+    const bool spins = spin_policy_.should_spin(now);
     const std::uint32_t wakes = wakes_.load(std::memory_order_relaxed);
     const auto waited_for = std::span(polls).first(count + 1);
     lock.unlock();
     std::uint64_t lost = 0;
-    if (!looks || !look(waited_for, wakes, now, lost)) sleep(waited_for, now, until);
+    if (!spins || !look(waited_for, wakes, now, lost)) sleep(waited_for, now, until);
     lock.lock();
     const std::uint64_t end = monotonic_ns();
-    was_answered_soon_ = links_.has_attachments()
-                             ? end - now < 4 * kSoonNs + std::min(lost, kOtherAgentNs)
-                             : end - now < kSoonNs;
-    if (looks) weigh(lost, end);
-    if (--in_kernel_ == 0) {
-      reads_until_ns_ = 0;
-      if (!epoll_) links_.set_signals(false);
-    }
+    spin_policy_.record({.begin_ns = now,
+                         .end_ns = end,
+                         .preempted_ns = lost,
+                         .has_spun = spins,
+                         .is_local = links_.has_attachments()});
+    election_.end_poll(end - now);
+    if (!election_.has_pollers() && !epoll_) links_.set_signals(false);
     if (me != nullptr) in_poll_ = nullptr;
     if (polls[count].revents != 0) clear(wake);
     // A thread of the program has taken over reading, and must find the datagrams.
-    if (me == nullptr && reader_ != Reader::kLibrary) return;
+    if (me == nullptr && election_.reader() != Reader::kLibrary) return;
   }
   step(monotonic_ns());
 }
 
 // Called when a thread stops waiting. Lets another one read.
 void Core::leave() {
-  if (reader_ != Reader::kNone) return;
-  if (!waiters_.empty()) {
-    wake(*waiters_.front());
-  } else if (background_sleeps_) {
-    background_.notify_one();
-  }
+  using Successor = ReaderElection::Successor;
+  const Successor successor = election_.leave(!waiters_.empty());
+  if (successor == Successor::kWaiter) wake(*waiters_.front());
+  if (successor == Successor::kLibrary) set_alarm(ReaderElection::kTakeoverNs);
 }
 
 void Core::work_in_background() {
@@ -165,38 +155,29 @@ void Core::work_in_background() {
     } catch (const std::exception&) {  // no memory at present
       background_.wait_for(lock, 100ms);
     }
-    if (reader_ == Reader::kLibrary) reader_ = Reader::kNone;
+    election_.release(Reader::kLibrary);
   }
 }
 
-// While the program keeps reading, this thread only checks now and then. If it slept instead, the
-// program would have to wake it after every message.
 void Core::read_in_background(Lock& lock) {
-  using namespace std::chrono_literals;
-  const std::uint64_t reads = reads_;
-  background_.wait_for(lock, 2ms);
-  if (closing_ || epoll_ || reads_ != reads) return;
-  if (reader_ != Reader::kNone) {
-    background_sleeps_ = true;
-    background_.wait(lock);
-    background_sleeps_ = false;
-    return;
+  election_.begin_check();
+  background_.wait_for(lock, std::chrono::nanoseconds(ReaderElection::kTakeoverNs));
+  while (!closing_ && !epoll_ && election_.end_check() == ReaderElection::Duty::kSleep) {
+    wait_until_readable(lock, alarm_);
+    clear(alarm_);
+    election_.end_sleep();
   }
-  reader_ = Reader::kLibrary;
-  while (reader_ == Reader::kLibrary && !closing_ && !epoll_)
+  while (election_.reader() == Reader::kLibrary && !closing_ && !epoll_)
     read(lock, kNever, nullptr);
 }
 
 // The program's event loop reads the sockets. This thread only reads if the loop is busy for long.
 void Core::wait_beside_program(Lock& lock) {
   using namespace std::chrono_literals;
-  lock.unlock();
-  pollfd ready{epoll_.get(), POLLIN, 0};
-  ::poll(&ready, 1, -1);
-  lock.lock();
-  const std::uint64_t reads = reads_;
+  wait_until_readable(lock, epoll_);
+  const std::uint64_t reads = election_.reads();
   background_.wait_for(lock, 20ms);
-  if (!closing_ && reads_ == reads) step(monotonic_ns());
+  if (!closing_ && election_.reads() == reads) step(monotonic_ns());
 }
 
 // ---- For programs that wait by themselves.
@@ -213,8 +194,8 @@ int Core::fd() {
     }
     watch_descriptors();
     links_.set_signals(true);
-    signal(release_);  // the library's thread stops reading
-    signal(wake_);     // and the program begins
+    wake_library();       // the library's thread stops reading
+    signal_event(wake_);  // and the program begins
     background_.notify_one();
   }
   return epoll_.get();
@@ -230,7 +211,7 @@ void Core::watch_descriptors() {
 
 void Core::prepare_program_to_wait() {
   clear(wake_);
-  if (links_.has_input() || must_drain_) signal(wake_);
+  if (links_.has_input() || must_drain_) signal_event(wake_);
   set_program_timer();
 }
 
@@ -241,10 +222,7 @@ void Core::set_program_timer() {
   if (timer_ns_ > now && timer_ns_ <= next) return;
   timer_ns_ = std::max(next, now + 1);
   itimerspec at{};
-  if (next != kNever) {
-    at.it_value = {static_cast<time_t>(timer_ns_ / kNsPerSecond),
-                   static_cast<long>(timer_ns_ % kNsPerSecond)};
-  }
+  if (next != kNever) at.it_value = to_timespec(timer_ns_);
   ::timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &at, nullptr);
 }
 

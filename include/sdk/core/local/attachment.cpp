@@ -138,8 +138,12 @@ void Attachment::read_greeting(std::uint64_t now_ns) {
   std::vector<UniqueFd> handed;
   const auto size = receive_with_descriptors(connection_.get(), greeting, handed);
   if (size < 0 && (errno == EAGAIN || errno == EINTR)) return;
-  if (size == 0)
-    return detach("the router has no free slot for another program at " + socket_, now_ns);
+  if (size == 0) {
+    return detach("the router has no free slot for another program at " + socket_ +
+                      "; a local port serves at most 64, so connect further agents through the "
+                      "gateway or another port",
+                  now_ns);
+  }
   if (size != sizeof greeting || handed.size() != 1 || !take(greeting, handed.front())) {
     return detach(socket_ + " does not belong to a router of a compatible version", now_ns);
   }

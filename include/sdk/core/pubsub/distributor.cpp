@@ -145,6 +145,11 @@ void Distributor::make_ready(Route& route) {
   if (!route.queue().empty() && !std::exchange(route.is_ready, true)) ready_.push(&route);
 }
 
+void Distributor::release_held() {
+  while (!held_.empty())
+    ready_.push(held_.pop());
+}
+
 // ---- Outcomes.
 
 void Distributor::report(Delivery& delivery, const Id& subscriber, const Failure& outcome) {
@@ -284,17 +289,27 @@ void Distributor::advance(std::uint64_t now_ns) {
   if (now_ns >= refill_ns_) {
     burst_ = 0;
     refill_ns_ = now_ns + (10 * kNsPerMs);
+    release_held();
   }
   for (;;) {
     while (!ended_.empty())
       pop_ended(ended_.pop());
     if (now_ns >= review_ns_) review_all();
     reassign_returned();
+    const bool must_wait = terms_wait_.must_wait(engine_.router().shares_until_ns, now_ns);
+    // may_batch() also asks for the renewal.
+    if (!held_.empty() && (!must_wait || engine_.may_batch(now_ns))) release_held();
     if (ready_.empty() || burst_ == kMaxBurst) return;
     Route& route = *ready_.pop();
+    const bool has_batch = route.has_batch(engine_);
+    if (must_wait && has_batch) {
+      held_.push(&route);
+      continue;
+    }
     route.is_ready = false;
     if (!route.send_next(engine_, ended_, now_ns)) continue;
     ++burst_;
+    if (has_batch) terms_wait_.count_call();
     make_ready(route);
   }
 }

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "sdk/core/pubsub/feed.hpp"
+#include "sdk/core/pubsub/terms_wait.hpp"
 
 namespace sluice::agentlib {
 
@@ -31,7 +32,7 @@ class Distributor {
   // to the engine. Call this after add(), after input for the engine, and at next_ns().
   void advance(std::uint64_t now_ns);
   std::uint64_t next_ns() const noexcept {
-    return std::min(review_ns_, ready_.empty() ? kNever : refill_ns_);
+    return std::min(review_ns_, ready_.empty() && held_.empty() ? kNever : refill_ns_);
   }
   // Drops the oldest sixteenth of the queue that is furthest behind, or cancels a call that has
   // been open for a second. Spares records that publish() awaits. Returns false if nothing can be
@@ -66,7 +67,7 @@ class Distributor {
     std::uint64_t last_record = 0;
     // The value of `turns_` when it was last chosen for a group, or a lower pseudo-random number.
     std::uint64_t turn = 0;
-    bool is_ready = false;  // It is in `ready_`.
+    bool is_ready = false;  // It is in `ready_` or `held_`.
   };
 
   // A group's record that has certainly not arrived at the chosen member.
@@ -98,6 +99,8 @@ class Distributor {
   void queue(Route& route, Delivery delivery);
   // Adds the route to `ready_` if it has queued records and is not listed yet.
   void make_ready(Route& route);
+  // Moves all routes from `held_` to `ready_`.
+  void release_held();
   // Ends the wait for a delivery, once. The outcome is stored in the Publication, except for a
   // record from enqueue(), whose failure only counts as unconfirmed.
   void report(Delivery& delivery, const Id& subscriber, const Failure& outcome);
@@ -123,6 +126,9 @@ class Distributor {
   std::unordered_map<Id, Route, IdHash> routes_;
   // The routes that may be able to send, which take turns.
   Fifo<Route*> ready_;
+  // The routes whose next records wait for the permission to share a message. They also become
+  // ready at `refill_ns_`, because those records may have been dropped.
+  Fifo<Route*> held_;
   // The engine puts the last event of each call here.
   Fifo<Event> ended_;
   // The time of the last add() or advance().
@@ -135,6 +141,7 @@ class Distributor {
   std::size_t burst_ = 0;
   // When `burst_` is reset.
   std::uint64_t refill_ns_ = 0;
+  TermsWait terms_wait_;
   // Increases with each choice of a group member.
   std::uint64_t turns_ = UINT32_MAX;
   // The number of deliveries that have no outcome yet.

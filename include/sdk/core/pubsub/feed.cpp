@@ -1,7 +1,7 @@
 #include "sdk/core/pubsub/feed.hpp"
 
 #include <algorithm>
-#include <span>
+#include <iterator>
 #include <utility>
 
 #include "sdk/core/engine/common/record_batch.hpp"
@@ -14,21 +14,6 @@ constexpr RetryPolicy kRecordRetries{
     .fails_at_shutdown = true,
     .shutdown_reason = SLUICE_BUSY,
     .shutdown_text = "not delivered: the subscriber is shutting down"};
-
-BatchedRecord batched(const Delivery& delivery) noexcept {
-  return {delivery.record->payload.bytes(), delivery.record->trace};
-}
-
-Payload batch_of(std::span<const Delivery> deliveries) {
-  std::size_t bytes = 0;
-  for (const Delivery& delivery : deliveries)
-    bytes += batched(delivery).size();
-  Block block = make_block(bytes);
-  std::byte* end = block.get();
-  for (const Delivery& delivery : deliveries)
-    end = batched(delivery).write(end);
-  return Payload::own(std::move(block), bytes);
-}
 
 }  // namespace
 
@@ -53,10 +38,14 @@ std::size_t Feed::batchable(std::size_t limit) const noexcept {
   limit = std::min({limit, queue_.size(), BatchedRecord::kMaxPerBatch});
   std::size_t count = 0;
   for (std::size_t bytes = 0; count < limit; ++count) {
-    bytes += batched(queue_[count]).size();
+    bytes += queue_[count].record->batched().size();
     if (!queue_[count].record->is_queued || bytes > kMaxBytes) break;
   }
   return count;
+}
+
+bool Feed::has_batch(const Engine& engine) const {
+  return batchable(2) == 2 && engine.receiver_status(subscriber_).queue.keeps_order();
 }
 
 bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) {
@@ -68,13 +57,14 @@ bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) 
   const bool may_batch =
       queue_.size() > 1 && receiver.queue.keeps_order() && engine.may_batch(now_ns);
   const std::size_t count = may_batch ? std::max<std::size_t>(batchable(room), 1) : 1;
-  Sent& sent = sent_.emplace_back();
+  Sent& sent = sent_.emplace();
   sent.time_ns = now_ns;
-  sent.deliveries.reserve(count);
-  while (sent.deliveries.size() < count)
-    sent.deliveries.push_back(queue_.pop());
+  const std::move_iterator next(queue_.begin());
+  sent.deliveries.assign(next, next + static_cast<std::ptrdiff_t>(count));
+  queue_.drop_front(count);
+  if (count > 1) sent.batch = SharedBatch::of(sent.deliveries);
   const OutgoingRecord& first = *sent.deliveries.front().record;
-  Payload payload = count == 1 ? first.payload.view() : batch_of(sent.deliveries);
+  Payload payload = sent.batch ? sent.batch->view() : first.payload.view();
   sent.bytes = payload.size();
   sent_bytes_ += sent.bytes;
   sent_records_ += count;
@@ -95,8 +85,8 @@ bool Feed::send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns) 
 
 Feed::Sent Feed::pop_ended(std::uint64_t call) {
   const auto at = std::ranges::find(sent_, call, &Sent::call);
-  Sent sent = std::move(*at);
-  sent_.erase(at);
+  std::rotate(sent_.begin(), at, at + 1);  // Calls usually end in order, so nothing moves.
+  Sent sent = sent_.pop();
   if (!queue_.empty() && max_calls_ < TransferWindow::kTransfers) ++max_calls_;
   sent_bytes_ -= sent.bytes;
   sent_records_ -= sent.deliveries.size();

@@ -4,21 +4,15 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <vector>
 
 #include "sdk/core/engine/engine.hpp"
 #include "sdk/core/pubsub/outgoing_record.hpp"
+#include "sdk/core/pubsub/shared_batch.hpp"
 
 namespace sluice::agentlib {
-
-// One record for one subscriber.
-struct Delivery {
-  RecordPtr record;
-  // If this is not 0, another member of that group can get the record instead.
-  std::uint64_t group = 0;
-  bool is_reported = false;  // The publisher no longer waits for the outcome.
-};
 
 class Feed {
  public:
@@ -29,16 +23,20 @@ class Feed {
     std::uint64_t time_ns = 0;
     std::size_t bytes = 0;
     std::vector<Delivery> deliveries;
+    // This holds the payload if there are several records.
+    std::shared_ptr<const SharedBatch> batch;
   };
 
   explicit Feed(const Id& subscriber) noexcept : subscriber_(subscriber) {}
 
   const Id& subscriber() const noexcept { return subscriber_; }
   Fifo<Delivery, 1024>& queue() noexcept { return queue_; }
-  std::vector<Sent>& sent() noexcept { return sent_; }
+  Fifo<Sent>& sent() noexcept { return sent_; }
   // Returns the number of records that are queued or in flight.
   std::size_t backlog() const noexcept { return queue_.size() + sent_records_; }
 
+  // Returns whether the next records would share a message if the router permitted batches.
+  bool has_batch(const Engine& engine) const;
   // Submits a call with the next record or batch. Its event goes to `events`, with this object as
   // `user`. Returns false if the queue is empty or the window is full.
   bool send_next(Engine& engine, Fifo<Event>& events, std::uint64_t now_ns);
@@ -55,7 +53,7 @@ class Feed {
 
   Id subscriber_;
   Fifo<Delivery, 1024> queue_;
-  std::vector<Sent> sent_;
+  Fifo<Sent> sent_;
   // The limit of open calls. They can time out, so under a rate limit this falls back to kMinCalls,
   // and the records wait in the queue instead.
   std::size_t max_calls_ = kMinCalls;

@@ -13,10 +13,13 @@
 
 #include "sdk/core/engine/common/failure.hpp"
 #include "sdk/core/engine/common/message.hpp"
+#include "sdk/core/engine/common/record_batch.hpp"
 #include "sdk/core/engine/common/timers.hpp"
 #include "sluice/agent/record_search.hpp"
 
 namespace sluice::agentlib {
+
+class SharedBatch;
 
 struct Subscriber {
   // The id of the subscriber's group, or 0 if it has none.
@@ -95,7 +98,19 @@ struct OutgoingRecord : RecordOptions {
   std::vector<Id> members = {};
   // Charges the record to the publisher's memory until it is destroyed.
   Counted memory = {};
+  // The latest batch that begins with this record.
+  std::weak_ptr<const SharedBatch> batch = {};
+
+  BatchedRecord batched() const noexcept { return {payload.bytes(), trace}; }
 };
 using RecordPtr = std::shared_ptr<OutgoingRecord>;
+
+// One record for one subscriber.
+struct Delivery {
+  RecordPtr record;
+  // If this is not 0, another member of that group can get the record instead.
+  std::uint64_t group = 0;
+  bool is_reported = false;  // The publisher no longer waits for the outcome.
+};
 
 }  // namespace sluice::agentlib

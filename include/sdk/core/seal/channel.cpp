@@ -34,8 +34,8 @@ void ReplayWindow::add(std::uint64_t counter) noexcept {
   words_[counter / 64 % kWords] |= std::uint64_t{1} << counter % 64;
 }
 
-// The buffer gets the envelope as the tag covers it, then the body: seal, other options, frame and
-// fragment.
+// The buffer gets the whole datagram, which the kernel copies faster than two pieces: envelope,
+// seal, other options, frame and fragment. Until the end, the envelope is as the tag covers it.
 bool Channel::seal(Datagram& datagram, std::vector<std::byte>& buffer, Gcm& cipher) {
   constexpr std::size_t kOptionsAt = kEnvelopeBytes + sizeof(SealOption);
   Envelope& e = datagram.head.envelope;
@@ -57,14 +57,16 @@ bool Channel::seal(Datagram& datagram, std::vector<std::byte>& buffer, Gcm& ciph
   if (!options.empty()) std::memcpy(all + kOptionsAt, options.data(), options.size());
   store(all + kOptionsAt + options.size(), datagram.head.frame);
   if (!hides && !fragment.empty()) std::memcpy(all + fragment_at, fragment.data(), fragment.size());
-  datagram.head_bytes = kEnvelopeBytes;
-  datagram.body = Bytes(all, fragment_at + fragment.size()).subspan(kEnvelopeBytes);
-  return cipher.seal({.key = keys.send,
-                      .counter = sent++,
-                      .known = {all, fragment_at},
-                      .more_known = hides ? Bytes() : fragment,
-                      .text = hides ? fragment : Bytes()},
-                     all + fragment_at, all + kEnvelopeBytes + offsetof(SealOption, tag));
+  datagram.head_bytes = 0;
+  datagram.body = Bytes(all, fragment_at + fragment.size());
+  const bool ok = cipher.seal({.key = keys.send,
+                               .counter = sent++,
+                               .known = {all, fragment_at},
+                               .more_known = hides ? Bytes() : fragment,
+                               .text = hides ? fragment : Bytes()},
+                              all + fragment_at, all + kEnvelopeBytes + offsetof(SealOption, tag));
+  store(all, e);
+  return ok;
 }
 
 std::optional<Bytes> Channel::open(Bytes header, Bytes option, Bytes payload,

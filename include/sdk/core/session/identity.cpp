@@ -256,6 +256,11 @@ Status check_identity(Identity& identity) {
     if (auto ok = set_identity(identity, "rekey-s", rekey); !ok)
       return fail(ok.error(), "SLUICE_REKEY_S");
   }
+  if (const char* given = std::getenv("SLUICE_REROUTE_EAGER"); given != nullptr && *given != '\0') {
+    const std::string_view value = given;
+    if (value != "0" && value != "1") return wrong("SLUICE_REROUTE_EAGER must be 0 or 1");
+    identity.reroutes_eager = value == "1";
+  }
   if (identity.pass && identity.pass->claims.sealed && !identity.payload_keys.empty())
     return wrong(
         "this pass requires sealing (end-to-end encryption), which replaces 'payload-keys'; remove "

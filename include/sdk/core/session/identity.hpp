@@ -37,6 +37,7 @@ struct Identity {
   std::string routers_file = {};           // that names the routers; empty: they are from elsewhere
   std::uint32_t rekey_s = 1800;            // after which a channel in use is renewed
   bool compress_encrypted = false;         // `compress` also applies to encrypted messages
+  bool reroutes_eager = false;             // sets CallOptions::reroutes_eager for all calls
 };
 
 // A line of an agent's file. One with only a pass has the key "pass"; a comment has no key.
@@ -57,8 +58,8 @@ std::string pass_in(const std::vector<AgentLine>& lines);
 Status set_identity(Identity& identity, std::string_view key, std::string_view value);
 // Reads lines of "key: value". Errors and warnings name the line.
 Status read_identity(Identity& identity, const std::string& path);
-// Adds what follows from the pass and from the variables SLUICE_PASS, SLUICE_ROUTERS and
-// SLUICE_REKEY_S. Fails if something is still missing that an agent needs.
+// Adds what follows from the pass and from the variables SLUICE_PASS, SLUICE_ROUTERS,
+// SLUICE_REKEY_S and SLUICE_REROUTE_EAGER. Fails if something is still missing that an agent needs.
 Status check_identity(Identity& identity);
 
 // Users give secrets by mistake as paths and names. This returns the text of an error with stars in

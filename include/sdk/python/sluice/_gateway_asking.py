@@ -10,6 +10,7 @@ from . import _frames as frames
 from ._calls import Call, Received, attached_fields, call_fields, checked
 from ._connection import Connection
 from ._gateway_events import Event, Events
+from ._identity import reroutes_eager
 from ._lane import Lane
 from ._message import (ANSWER_WANTED, AWAITED, EVENT_DELIVERED, EVENT_FAILED, EVENT_PART, EVENT_READY, EVENT_REPLY,
                        EAGER, LAST, MORE, PART, REPEATABLE, Error, closed, milliseconds, several_replies)
@@ -23,6 +24,7 @@ class Asking(Events):
     """A base of Gateway."""
 
     def __init__(self, options: dict[str, Any]) -> None:
+        self._reroutes_eager = reroutes_eager()
         super().__init__(options)
         self._accept_s = (options.get("accept_timeout_ms") or 10000) / 1000
         self._most_joined = (options.get("max_memory") or 256 << 20) // 2
@@ -53,6 +55,8 @@ class Asking(Events):
             fields["repeatable"] = True
         if flags & EAGER:
             fields["eager"] = True
+            if self._reroutes_eager:
+                fields["reroute"] = True
         parent = None if options is None or options.parent is None else options.parent._message.call
         call = Call(next(self._ids), flags, fields, milliseconds(timeout))
         if options is not None and (options.attached or options.source is not None
@@ -229,8 +233,8 @@ class Asking(Events):
             raise event.value
         return bytes(event.value)
 
-    def _begin_on_lane(self, lane: Lane, mode: str, data: bytes, on_end: Callable[[Any], None] | None = None,
-                       **fields: Any) -> None:
+    def _begin_on_lane(self, lane: Lane[Connection], mode: str, data: bytes,
+                       on_end: Callable[[Any], None] | None = None, **fields: Any) -> None:
         """Starts a call of the SDK itself on the lane's present connection, ahead of the waiting calls."""
         assert lane.connection is not None
         call = self._selector_call({"mode": mode, **fields}, REPEATABLE, None)

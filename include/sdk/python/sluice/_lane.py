@@ -3,21 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import Generic, TypeVar
 
-if TYPE_CHECKING:
-    from ._connection import Connection
+ConnectionT = TypeVar("ConnectionT")
 
 
-class Lane:
+class Lane(Generic[ConnectionT]):
     """Uses one connection at a time. While it wants another one, new calls wait until the open ones have ended.
 
     Both functions may start calls on `connection`. `leaving` is called during the wait, and `switched` after it."""
 
-    def __init__(self, target: Callable[[], Connection | None], switched: Callable[[], None],
+    def __init__(self, target: Callable[[], ConnectionT | None], switched: Callable[[], None],
                  leaving: Callable[[], None] = lambda: None) -> None:
         self.target, self._switched, self._leaving = target, switched, leaving
-        self.connection: Connection | None = None
+        self.connection: ConnectionT | None = None
         self.calls: set[int] = set()  # the ids of the open calls
         self.is_open = False
 

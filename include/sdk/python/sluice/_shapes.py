@@ -15,14 +15,11 @@ import json
 import math
 import sys
 import typing
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import Any
 
 from ._models import Adapter, PydanticMissing, adapter_for, is_excluded, is_model, model_fields, sent_names
 from ._walk import Walk
-
-if typing.TYPE_CHECKING:
-    from ._result_filter import Shapes
 
 _NONE: type = type(None)
 _MISSING = object()
@@ -31,12 +28,23 @@ _JSON_TYPES: dict[Any, tuple[type, ...]] = {str: (str,), int: (int,), float: (fl
                                             _NONE: (_NONE,)}
 
 
+class ShapeSource(typing.Protocol):
+    """Describes what a shape needs from the object that has created it."""
+
+    omits_subclass_fields: bool
+
+    @property
+    def warn(self) -> Callable[[str, str], None]: ...
+
+    def fields_of(self, annotation: Any) -> dict[str, Shape]: ...
+
+
 class Shape:
     """Accepts any value. `where` names the place of the value for the log, such as "Order.lines"."""
 
     exact: frozenset[type] = frozenset(_JSON_TYPES)  # Values of exactly these types need no call of fit().
 
-    def __init__(self, shapes: Shapes, annotation: Any, where: str, parts: Iterable[Shape] = ()) -> None:
+    def __init__(self, shapes: ShapeSource, annotation: Any, where: str, parts: Iterable[Shape] = ()) -> None:
         self._shapes, self._annotation, self._where, self._parts = shapes, annotation, where, list(parts)
         self._class: Any = typing.get_origin(annotation) or annotation
         self._prepare()
@@ -239,7 +247,8 @@ class RecordShape(Shape):
     def _copy(self, value: Any, members: Mapping[str, Any]) -> Any:
         return copy.copy(value)
 
-    def _note_subclass(self, kind: type) -> None:
+    def _note_subclass(self, value: Any) -> None:
+        kind = value.__class__  # This differs from type(value) for a proxy.
         if (key := (kind.__module__, kind.__qualname__)) not in self._subclasses:
             self._subclasses.add(key)
             if lost := [name for name in sent_names(kind) if name not in sent_names(self._class)]:
@@ -273,7 +282,7 @@ class _Model(RecordShape):
             return self._with_fitted(value, value.__dict__, self._fields, walk)
         if not isinstance(value, self._class):
             return self._converted(value, walk)
-        self._note_subclass(type(value))
+        self._note_subclass(value)
         return self._with_fitted(value, value.__dict__, self._fields, walk, self._trimmed(value))
 
     def _trimmed(self, value: Any) -> Any:
@@ -301,7 +310,7 @@ class _Dataclass(RecordShape):
         members = {name: one for name in self._fields if (one := getattr(value, name, _MISSING)) is not _MISSING}
         if type(value) is self._class:
             return self._with_fitted(value, members, self._fields, walk)
-        self._note_subclass(type(value))
+        self._note_subclass(value)
         trimmed = None if self._shapes.omits_subclass_fields else dict(members)
         return self._with_fitted(value, members, self._fields, walk, trimmed)
 
@@ -346,9 +355,11 @@ def record_type(kind: type) -> type[RecordShape] | None:
 def _assign(record: Any, changes: dict[str, Any]) -> None:
     if type(record) is dict:
         record.update(changes)
-        return
-    for name, member in changes.items():
-        object.__setattr__(record, name, member)
+    elif is_model(type(record)):  # A deprecated field has a descriptor that rejects assignments.
+        vars(record).update(changes)
+    else:
+        for name, member in changes.items():
+            object.__setattr__(record, name, member)
 
 
 def _members_of(value: Any) -> Mapping[str, Any] | None:

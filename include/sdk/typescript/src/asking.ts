@@ -196,6 +196,7 @@ export class Asking {
         wait_ms: wholeMs(waitMs || undefined), silence_ms: wholeMs(silenceMs || undefined),
         parent: ofParent && followed?.number, record_bytes: purpose.record_bytes, traceparent: context?.traceparent,
         tracestate: context?.tracestate, trace: options.trace ? true : undefined, final: purpose.final,
+        reroute: options.eager && this.gateways.platform.reroutesEager ? true : undefined,
         eager: options.eager ? true : undefined, batch: purpose.batch, ...connection.hasMetadata && carried});
       return true;
     };

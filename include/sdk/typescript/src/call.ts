@@ -10,6 +10,9 @@ import {parseContext, type TraceContext} from './traces.js';
 export const NORMAL_PRIORITY = 3;
 const FIRST_CREDIT = 1 << 20;
 const cost = (payload: Uint8Array) => Math.max(payload.length, 1024);
+// Middleware may attach its own `user` or `metadata` to a message. That does not change what nested calls inherit.
+const ownProperty = (value: unknown): PropertyDescriptor =>
+  ({value, writable: true, enumerable: true, configurable: true});
 
 /** A message for a handler. With `parts: true`, `for await` yields its parts, beginning with this one. */
 export class Input extends Message {
@@ -45,9 +48,17 @@ export class Input extends Message {
     return this.#metadata ??= metadataOf(this.#call.fields);
   }
 
+  set metadata(value: Metadata) {
+    Object.defineProperty(this, 'metadata', ownProperty(value));
+  }
+
   /** The signed-in caller, or the user for whom the caller may act. Grant nothing if it is undefined. */
   get user(): User | undefined {
     return userOf(this.#call.fields);
+  }
+
+  set user(value: User | undefined) {
+    Object.defineProperty(this, 'user', ownProperty(value));
   }
 
   /** Returns the HTTP headers that pass the metadata and the user on to a gateway. Empty ones are omitted. */

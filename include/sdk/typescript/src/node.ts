@@ -56,7 +56,10 @@ function watchExit(action: () => void): () => void {
 
 export function connect(source: Source = {}, options?: Options): Promise<Agent> {
   let values: Map<string, string> | undefined;
+  const reroute = process.env.SLUICE_REROUTE_EAGER ?? '';
+  if (!['', '0', '1'].includes(reroute)) return Promise.reject(new SluiceError('SLUICE_REROUTE_EAGER must be 0 or 1'));
   return Agent.open(source, options, {
+    reroutesEager: reroute === '1',
     dial,
     context,
     watchExit,

@@ -32,4 +32,6 @@ export interface Platform {
   /** Calls the function when the process exits. Returns a function that cancels this. */
   watchExit?: (action: () => void) => () => void;
   context?: CallStorage;
+  /** The program accepts that a false report of a closed port makes an eager request run twice. */
+  reroutesEager?: boolean;
 }

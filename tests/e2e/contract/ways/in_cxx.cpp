@@ -124,9 +124,18 @@ sluice::CallOptions options_of(const Order& order) {
   options.traceparent = order.text("traceparent");
   options.tracestate = order.text("tracestate");
   options.trace = order.has("trace");
-  if (order.has("metadata")) options.metadata = entries_in(order.text("metadata"));
-  if (order.has("for_user")) options.for_user = order.text("for_user");
   return options;
+}
+
+// Gives the function the agent itself, unless the order has metadata or a user.
+template <class Function>
+auto in_context(sluice::Agent& agent, const Order& order, const Function& function) {
+  if (!order.has("metadata") && !order.has("for_user")) return function(agent);
+  sluice::CallContext context;
+  if (order.has("metadata")) context.metadata = entries_in(order.text("metadata"));
+  if (order.has("for_user")) context.for_user = order.text("for_user");
+  sluice::CallsWithContext calls = agent.with(context);
+  return function(calls);
 }
 
 Fields durable(sluice::Agent& agent, const Order& order) {
@@ -140,11 +149,12 @@ Fields durable(sluice::Agent& agent, const Order& order) {
                                .priority = call.priority,
                                .conversation = call.conversation,
                                .type = call.type,
-                               .traceparent = call.traceparent,
-                               .metadata = call.metadata,
-                               .for_user = call.for_user};
+                               .traceparent = call.traceparent};
     if (order.has("key")) options.key = order.text("key");
-    return {{"text", agent.submit(order.text("to"), order.text("data"), options).id()}};
+    const auto submit = [&](auto& calls) {
+      return calls.submit(order.text("to"), order.text("data"), options);
+    };
+    return {{"text", in_context(agent, order, submit).id()}};
   }
   if (op == "list") {
     std::string text;
@@ -298,12 +308,12 @@ class Program {
     const std::string kind = order.text("kind");
     const std::string to = order.text("to");
     if (kind == "request") return begin_request(order)->get();
-    if (kind == "send") agent_.send(to, order.text("data"), options_of(order));
     if (kind == "post") agent_.post(to, order.text("data"), options_of(order));
-    if (kind == "stream") {
-      const auto on_part = [&](const sluice::Message& part) { say_message("part", order, part); };
-      agent_.stream(to, order.text("data"), on_part, options_of(order));
-    }
+    const auto on_part = [&](const sluice::Message& part) { say_message("part", order, part); };
+    in_context(agent_, order, [&](auto& calls) {
+      if (kind == "send") calls.send(to, order.text("data"), options_of(order));
+      if (kind == "stream") calls.stream(to, order.text("data"), on_part, options_of(order));
+    });
     return {};
   }
 
@@ -313,15 +323,18 @@ class Program {
     const std::lock_guard guard(mutex_);
     auto& pending = requests_[order.text("id")];
     if (!order.has("pieces")) {
-      return pending = std::make_shared<sluice::Pending>(
-                 order.has("eager") ? agent_.eager_request(to, data, options_of(order))
-                                    : agent_.async_request(to, data, options_of(order)));
+      return pending =
+                 std::make_shared<sluice::Pending>(in_context(agent_, order, [&](auto& calls) {
+                   return order.has("eager") ? calls.eager_request(to, data, options_of(order))
+                                             : calls.async_request(to, data, options_of(order));
+                 }));
     }
     const auto piece_at = [&](std::size_t at) {
       return data.substr(at, std::min(data.find(' ', at), data.size()) + 1 - at);
     };
-    pending =
-        std::make_shared<sluice::Pending>(agent_.begin_request(to, piece_at(0), options_of(order)));
+    pending = std::make_shared<sluice::Pending>(in_context(agent_, order, [&](auto& calls) {
+      return calls.begin_request(to, piece_at(0), options_of(order));
+    }));
     for (std::size_t at = piece_at(0).size(); at < data.size(); at += piece_at(at).size())
       pending->write(piece_at(at));
     pending->end();

@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 
 #include <algorithm>
+#include <initializer_list>
 #include <string>
 #include <vector>
 
@@ -56,6 +57,7 @@ class BulkTest : public ::testing::Test {
   UniqueFd to_{::socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0)};
   Outbox outbox_;
   Inbox inbox_;
+  std::vector<Datagram> datagrams_;
 
  private:
   static constexpr std::size_t kBuffered = 64;  // fit into a socket
@@ -72,7 +74,6 @@ class BulkTest : public ::testing::Test {
       text[i] = static_cast<char>(i * 7);
     return text;
   }();
-  std::vector<Datagram> datagrams_;
 };
 
 TEST_F(BulkTest, DatagramsOfAllSizesArriveAsTheyWere) {
@@ -100,6 +101,21 @@ TEST_F(BulkTest, AReceiverThatDoesNotJoinGetsThemOneByOne) {
   for (int i = 0; i < 10; ++i)
     add(1400);
   EXPECT_EQ(pass(), std::vector<int>{10});
+}
+
+TEST_F(BulkTest, OnlyEquallyLongSingleDatagramsAreAnUnjoinedBurst) {
+  Inbox::join(to_.get());
+  const auto is_burst = [this](std::initializer_list<std::size_t> sizes, bool alone) {
+    datagrams_.clear();
+    for (const std::size_t bytes : sizes)
+      add(bytes, alone);
+    pass();
+    return inbox_.has_unjoined_burst();
+  };
+  EXPECT_TRUE(is_burst({7, 900, 900, 900, 900, 7}, true));
+  EXPECT_FALSE(is_burst({900, 900, 900}, true));
+  EXPECT_FALSE(is_burst({900, 900, 7, 900, 900}, true));
+  EXPECT_FALSE(is_burst({900, 900, 900, 900, 900}, false));
 }
 
 TEST_F(BulkTest, AnInterfaceThatCannotJoinGetsThemOneByOne) {

@@ -95,16 +95,86 @@ TEST_F(CompressionTest, AMessageThatGrowsTooLargeOrIsDamagedIsRefused) {
   EXPECT_FALSE(next(b_, kNsPerSecond));
 }
 
+TEST_F(CompressionTest, ChunksThatAreWrittenBeforeTheFirstArrivesAreCompressed) {
+  const std::size_t writer = world_.add({.compresses = true, .compress_from = 10'000});
+  std::size_t sent = 0;
+  world_.watch = [&](const std::string& bytes) { sent += bytes.size(); };
+  const auto call = world_[writer].submit({.to = to(b_), .flags = SLUICE_MORE}, world_.now_ns);
+  std::string whole;
+  for (char letter = 'a'; letter <= 'k'; ++letter) {
+    const bool is_last = letter == 'k';
+    const std::string text(is_last ? 9000 : 20'000, letter);
+    Payload chunk = Payload::copy(std::as_bytes(std::span(text)));
+    ASSERT_EQ(world_[writer].write(call, chunk, is_last ? SLUICE_LAST : 0, world_.now_ns),
+              ReplyOutcome::kTaken);
+    whole += text;
+  }
+  world_.flush(writer);
+  const auto event = next(b_);
+  ASSERT_TRUE(event);
+  EXPECT_EQ(text_of(event->message), whole);
+  EXPECT_EQ(next(writer)->kind, SLUICE_EVENT_DELIVERED);
+  EXPECT_GT(sent, 9000U);  // The last chunk is below the threshold.
+  EXPECT_LT(sent, 20'000U);
+  EXPECT_EQ(world_[writer].status().memory, 0U);
+}
+
 TEST_F(CompressionTest, AMessageWaitsForRoomToGrow) {
   const std::size_t small = world_.add({.max_memory = 400'000});
   meet(small);
   send(small, std::string(150'000, 'x'), {});
   EXPECT_EQ(next(a_)->kind, SLUICE_EVENT_DELIVERED);
-  const std::string text = text_of_size(200'000);
+  const std::string text = text_of_size(100'000) + std::string(200'000, 'x');
   send(small, text);
   EXPECT_FALSE(next(a_, kNsPerSecond));
   EXPECT_EQ(next(small)->message->size, 150'000u);
   EXPECT_EQ(text_of(next(small)->message), text);
+}
+
+TEST_F(CompressionTest, AMessageThatFitsUncompressedAlsoFitsCompressed) {
+  const std::size_t small = world_.add({.max_memory = 400'000});
+  meet(small);
+  const std::string text = text_of_size(400'000);
+  for (const bool compresses : {false, true}) {
+    compresses ? send(small, text) : send(small, text, {});
+    ASSERT_EQ(next(a_)->kind, SLUICE_EVENT_DELIVERED) << compresses;
+    EXPECT_EQ(text_of(next(small)->message), text);
+  }
+}
+
+TEST_F(CompressionTest, MessagesDoNotWaitForEachOtherToExpand) {
+  const std::size_t small = world_.add({.max_memory = 400'000});
+  const std::string text = text_of_size(100'000) + std::string(280'000, 'x');
+  const Bytes bytes = std::as_bytes(std::span(text));
+  for (const std::size_t sender : {a_, b_})
+    world_.introduce(sender, small);
+  for (const std::size_t sender : {a_, b_}) {
+    world_[sender].submit(
+        {.to = to(small), .payload = Payload::copy(bytes), .compressed = *compress(bytes)},
+        world_.now_ns);
+    world_.flush(sender);
+  }
+  for (int i = 0; i < 2; ++i) {
+    const auto event = next(small, kNsPerSecond);
+    ASSERT_TRUE(event) << i;
+    EXPECT_EQ(text_of(event->message), text);
+  }
+  EXPECT_EQ(world_[small].status().memory, 0u);
+}
+
+TEST_F(CompressionTest, AMessageWithoutRoomToExpandWaitsAndFailsLikeAnUncompressedOne) {
+  const std::size_t small = world_.add({.max_memory = 400'000});
+  meet(small);
+  send(small, std::string(150'000, 'x'), {});
+  EXPECT_EQ(next(a_)->kind, SLUICE_EVENT_DELIVERED);
+  const std::string text = text_of_size(100'000) + std::string(200'000, 'x');
+  for (const bool compresses : {false, true}) {
+    compresses ? send(small, text) : send(small, text, {});
+    ASSERT_FALSE(next(a_, 9 * kNsPerSecond)) << compresses;
+    const auto failed = next(a_, 2 * kNsPerSecond);
+    ASSERT_TRUE(failed) << compresses;
+    EXPECT_EQ(failed->failure.reason, SLUICE_BUSY) << compresses;
+  }
 }
 
 }  // namespace

@@ -67,6 +67,7 @@ TEST_F(Context, AnOmittedUserIsCountedAndCausesOneWarning) {
   Agent& pay = start(kPay);
   Agent& web = start("acme/prod/web/1");
   web.driver.engine().options().warns = true;
+  deliver(start_desk(), request("acme/prod/web/1", "text"), web);
   const ContextPtr inherited = parse_context(kMetadata, kAnn).value();
   deliver(web, request(kPay, "text", {.for_user = ""}, inherited), pay);
   EXPECT_EQ(web.counter("dropped_user"), 0U);
@@ -76,6 +77,22 @@ TEST_F(Context, AnOmittedUserIsCountedAndCausesOneWarning) {
   }
   EXPECT_EQ(web.counter("dropped_user"), 2U);
   EXPECT_THAT(web.warnings, testing::ElementsAre(HasSubstr("--act-for")));
+}
+
+TEST_F(Context, ASignedInCallersUserIsOmittedWithoutAWarningUnlessThePassHasAClaim) {
+  Agent& pay = start(kPay);
+  Agent& ann = start("acme/prod/people/ann.gw-01", {}, agent::PassClaims{.users = true});
+  Agent& web = start("acme/prod/web/1");
+  Agent& desk = start(kDesk, {}, agent::PassClaims{.act_for = {"acme/prod/staff"}});
+  for (const auto& [name, service] : {std::pair{"acme/prod/web/1", &web}, {kDesk, &desk}}) {
+    service->driver.engine().options().warns = true;
+    deliver(ann, request(name, "text", {}), *service);
+    deliver(*service, request(kPay, "text", {}, parse_context("", kAnn).value()), pay);
+    run(6000);
+    EXPECT_EQ(service->counter("dropped_user"), 1U);
+  }
+  EXPECT_THAT(web.warnings, testing::IsEmpty());
+  EXPECT_THAT(desk.warnings, testing::ElementsAre(HasSubstr("--act-for")));
 }
 
 TEST_F(Context, AnOptionReplacesOnlyItsOwnInheritedValue) {

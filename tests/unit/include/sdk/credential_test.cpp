@@ -167,6 +167,17 @@ TEST_F(AgentCredential, TheEnvironmentGivesOnlyWhatIsMissing) {
             "SLUICE_PASS: this is not a pass, which begins with 'sluice-pass1.'");
 }
 
+TEST_F(AgentCredential, OnlyTheEnvironmentReroutesEagerRequests) {
+  EXPECT_FALSE(identity_of(pass_text(1)).value().reroutes_eager);
+  for (const std::string value : {"", "0", "1"}) {
+    ::setenv("SLUICE_REROUTE_EAGER", value.c_str(), 1);
+    EXPECT_EQ(identity_of(pass_text(1)).value().reroutes_eager, value == "1");
+  }
+  ::setenv("SLUICE_REROUTE_EAGER", "no", 1);
+  EXPECT_EQ(identity_of(pass_text(1)).error().message(), "SLUICE_REROUTE_EAGER must be 0 or 1");
+  ::unsetenv("SLUICE_REROUTE_EAGER");
+}
+
 TEST_F(AgentCredential, ANewPassIsUsedLongBeforeTheNextHeartbeat) {
   open(pass_text(1));
   run(5);

@@ -78,7 +78,7 @@ TEST_F(FreeSlots, ShortSeriesOfCallsReachEveryReplica) {
   add_replicas(3);
   for (int i = 0; i < 45; ++i) {
     call(2, kEager, 10 * kNsPerMs);
-    run(Lookahead::kValidNs);
+    run(SlotTable::kLookaheadNs);
   }
   for (const Member& one : members_)
     EXPECT_GT(one.begun, 15U);

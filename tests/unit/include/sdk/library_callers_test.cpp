@@ -122,14 +122,20 @@ TEST_F(LibraryCallers, AWeightIsProtectedWhateverItsFunction) {
 
 #if defined(__x86_64__) && defined(__GLIBCXX__) && !defined(_GLIBCXX_DEBUG)
 TEST(LibraryLayout, BelongsToItsInlineNamespace) {
-  namespace api = sluice::agent_7;
+  namespace api = sluice::agent_5;
   const std::array sizes{sizeof(api::Agent),      sizeof(api::agent_detail::Service),
                          sizeof(api::AnyHandler), sizeof(api::CallOptions),
                          sizeof(api::Error),      sizeof(api::Message),
                          sizeof(api::Parts),      sizeof(api::Pending),
                          sizeof(api::Reader),     sizeof(api::Recipients)};
-  EXPECT_EQ(sizes, (std::array<std::size_t, 10>{96, 352, 40, 240, 288, 16, 40, 16, 40, 96}))
+  EXPECT_EQ(sizes, (std::array<std::size_t, 10>{96, 352, 40, 160, 288, 16, 40, 16, 40, 96}))
       << "If this namespace has been released, give the new layout a new one.";
+}
+
+TEST(LibraryLayout, IncludesTheCStructsThatInlineFunctionsReturn) {
+  EXPECT_EQ(sizeof(sluice_call), 120U) << "Rename make_call_120().";
+  EXPECT_EQ(sizeof(sluice_record), 56U) << "Rename record_of().";
+  EXPECT_EQ(sizeof(sluice_options), 80U) << "Rename options_with().";
 }
 #endif
 

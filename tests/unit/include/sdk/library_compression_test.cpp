@@ -31,11 +31,12 @@ class LibraryCompression : public testing::Test {
     std::remove(keys_.c_str());
   }
 
-  // Opens an agent that encrypts. `lines` are added to its file.
+  // `lines` are added to the agent's file.
   Agent open(const std::string& name, const std::string& lines, std::uint32_t compress = 0) {
     std::ofstream(file_) << "name: " << name << "\nrouters: " << router_.address() << '\n'
-                         << (uses_payload_keys_ ? "tenant: 1\npayload-keys: " + keys_
-                                                : router_.encrypt_with_pass(name, ""))
+                         << (!encrypts_           ? "tenant: 1"
+                             : uses_payload_keys_ ? "tenant: 1\npayload-keys: " + keys_
+                                                  : router_.encrypt_with_pass(name, ""))
                          << '\n'
                          << lines;
     sluice_options options{};
@@ -79,6 +80,7 @@ class LibraryCompression : public testing::Test {
   const std::string file_ = testing::TempDir() + "compression" + std::to_string(::getpid());
   const std::string keys_ = file_ + ".keys";
   agentlib::ToyRouter router_;
+  bool encrypts_ = true;
   bool uses_payload_keys_ = false;
   int askers_ = 0;
 };
@@ -116,6 +118,22 @@ TEST_F(LibraryCompression, TheFieldAndTheFileCompleteEachOther) {
   EXPECT_GT(bytes_of_echo(open_asker(kBoth, SLUICE_COMPRESS_ENCRYPTED + kBytes + 1)), kBytes);
   for (const std::uint32_t threshold : {2000U, 1U << 30, 0x7fffffffU, 1U << 31, UINT32_MAX})
     EXPECT_GT(bytes_of_echo(open_asker(kCompress, threshold)), kBytes) << threshold;
+}
+
+TEST_F(LibraryCompression, AProgramCanOverruleItsFile) {
+  Agent server = open(kEcho, kBoth);
+  serve_echo(server);
+  for (const std::uint32_t threshold : {0U, 2000U, UINT32_C(16) << 20, (UINT32_C(16) << 20) + 1}) {
+    EXPECT_GT(bytes_of_echo(open_asker(kBoth, SLUICE_COMPRESS_PLAINTEXT_ONLY + threshold)), kBytes)
+        << threshold;
+  }
+}
+
+TEST_F(LibraryCompression, AProgramThatOverrulesItsFileStillCompressesPlaintext) {
+  encrypts_ = false;
+  Agent server = open(kEcho, kBoth, SLUICE_COMPRESS_PLAINTEXT_ONLY);
+  serve_echo(server);
+  EXPECT_LT(bytes_of_echo(open_asker("", SLUICE_COMPRESS_PLAINTEXT_ONLY + 2000)), kBytes / 2);
 }
 
 TEST_F(LibraryCompression, TheOptionNeedsAThresholdAndABoolean) {
@@ -172,7 +190,7 @@ TEST_F(LibraryCompression, MetadataIsNotCompressed) {
   server.start();
   Agent asker = open_asker(kBoth);
   const std::uint64_t bytes = bytes_of([&] {
-    EXPECT_TRUE(asker.request(kEcho, text_, {.metadata = {{"key", value}}}).text() ==
+    EXPECT_TRUE(asker.with({.metadata = {{"key", value}}}).request(kEcho, text_).text() ==
                 text_ + "key=" + value);
   });
   EXPECT_GT(bytes, value.size());

@@ -3,9 +3,11 @@
 #include <sluice/agent.hpp>
 #include <sluice/agent_testing.hpp>
 
+#include <array>
 #include <functional>
 #include <future>
 #include <map>
+#include <memory>
 #include <string>
 #include <utility>
 
@@ -15,6 +17,7 @@ namespace library_metadata_test {
 namespace {
 
 using Map = std::map<std::string, std::string>;
+using sluice::CallContext;
 using sluice::CallOptions;
 using sluice::Message;
 
@@ -53,9 +56,12 @@ class LibraryMetadata : public testing::Test {
     options.routers = address.c_str();
     return sluice::Agent(options);
   }
-  static CallOptions for_ann() { return {.metadata = {{"request", "7"}}, .for_user = kAnn}; }
+  static CallContext for_ann() { return {.metadata = {{"request", "7"}}, .for_user = kAnn}; }
   std::string ask_tool(const CallOptions& options = {}) {
     return std::string(desk_.request("@tool", "", options).text());
+  }
+  std::string ask_tool_with(const CallContext& context) {
+    return std::string(desk_.with(context).request("@tool", "").text());
   }
   template <class Handler>
   void serve_desk(Handler handler) {
@@ -64,7 +70,7 @@ class LibraryMetadata : public testing::Test {
   }
   // Returns the desk's reply to a request with metadata and a user.
   std::string ask_desk(const std::string& text = {}) {
-    return std::string(web_.request("@desk", text, for_ann()).text());
+    return std::string(web_.with(for_ann()).request("@desk", text).text());
   }
 
   sluice::agentlib::ToyRouter router_;
@@ -78,7 +84,7 @@ class LibraryMetadata : public testing::Test {
 TEST_F(LibraryMetadata, AHandlerReadsBothAndGetsThemAsHeaders) {
   serve_desk([this](const Message& message) { kept_.set_value(message); });
   const Map sent{{"city", "Köln, 5%"}, {"empty", ""}};
-  web_.request("@desk", "text", {.metadata = sent, .for_user = "acme/test/people/jö/rg"});
+  web_.with({.metadata = sent, .for_user = "acme/test/people/jö/rg"}).request("@desk", "text");
   const Message message = kept_.get_future().get();
   EXPECT_STREQ(static_cast<const char*>(message.get()->data), "text");
   EXPECT_EQ(message.metadata(), sent);
@@ -95,8 +101,8 @@ TEST_F(LibraryMetadata, AHandlerReadsBothAndGetsThemAsHeaders) {
 TEST_F(LibraryMetadata, NestedCallsInheritUnlessDetachedOrReplaced) {
   serve_desk([this](const Message& message) {
     if (message.text() == "detached") return ask_tool({.detached = true});
-    if (message.text() == "replaced") return ask_tool({.metadata = {{"step", "2"}}});
-    if (message.text() == "cleared") return ask_tool({.metadata = Map(), .for_user = ""});
+    if (message.text() == "replaced") return ask_tool_with({.metadata = {{"step", "2"}}});
+    if (message.text() == "cleared") return ask_tool_with({.metadata = Map(), .for_user = ""});
     if (message.text() == "send") desk_.send("@note", "");
     return ask_tool();
   });
@@ -112,7 +118,47 @@ TEST_F(LibraryMetadata, APostInheritsNothingAndRejectsTheOptions) {
   serve_desk([this](const Message&) { desk_.post("@note", ""); });
   ask_desk();
   EXPECT_EQ(noted_.get_future().get(), "");
-  EXPECT_EQ(reason_of([&] { web_.post("@note", "", for_ann()); }), SLUICE_INVALID);
+  sluice_call call{};
+  call.size = sizeof call;
+  call.to = "@note";
+  call.metadata = "request=7";
+  call.flags = SLUICE_METADATA;
+  sluice_error error;
+  EXPECT_NE(sluice_post_call(web_.get(), &call, &error), 0);
+  EXPECT_EQ(error.reason, SLUICE_INVALID);
+}
+
+TEST_F(LibraryMetadata, EveryKindOfRequestCarriesTheContext) {
+  using Calls = sluice::CallsWithContext;
+  const Calls calls = web_.with(for_ann());
+  for (const auto begin :
+       {&Calls::async_request, &Calls::batch_request, &Calls::eager_request, &Calls::eager_stream})
+    EXPECT_EQ((calls.*begin)("@tool", "", {}).get().text(), kBoth);
+  for (const auto begin : {&Calls::begin_request, &Calls::begin_stream}) {
+    sluice::Pending pending = (calls.*begin)("@tool", "first", {});
+    pending.end("last");
+    EXPECT_EQ(pending.get().text(), kBoth);
+  }
+  std::string parts;
+  calls.stream("@tool", "", [&](const Message& part) { parts += part.text(); });
+  EXPECT_EQ(parts, kBoth);
+  EXPECT_EQ(web_.request("@tool", "").text(), "");
+}
+
+TEST_F(LibraryMetadata, EveryKindOfSendCarriesTheContext) {
+  using Calls = sluice::CallsWithContext;
+  const auto seen = std::make_shared<std::array<std::promise<std::string>, 3>>();
+  serve_desk([seen](const Message& message) {
+    seen->at(message.text().size()).set_value(context_in(message));
+  });
+  const Calls calls = web_.with(for_ann());
+  calls.async_send("@desk", "").get();
+  calls.batch_send("@desk", "x").get();
+  sluice::Pending pending = calls.begin_send("@desk", "x");
+  pending.end("x");
+  pending.get();
+  for (std::promise<std::string>& one : *seen)
+    EXPECT_EQ(one.get_future().get(), kBoth);
 }
 
 TEST_F(LibraryMetadata, AThreadThatOutlivesItsRequestInheritsNothing) {
@@ -130,7 +176,7 @@ TEST_F(LibraryMetadata, AOneWayMessageIsInheritedOnlyWhileItsHandlerRuns) {
     EXPECT_EQ(ask_tool(), kBoth);
     kept_.set_value(message);
   });
-  web_.send("@desk", "", for_ann());
+  web_.with(for_ann()).send("@desk", "");
   const Message kept = kept_.get_future().get();
   ask_desk("The desk has one thread, so the first handler has ended.");
   EXPECT_EQ(ask_tool({.parent = kept}), "");
@@ -142,7 +188,7 @@ TEST_F(LibraryMetadata, AServiceWithoutTheClaimPassesOnOnlyTheMetadata) {
               [&](const Message&) { return std::string(relay.request("@tool", "").text()); });
   relay.start();
   EXPECT_EQ(ask_desk(), "request=7");
-  EXPECT_EQ(reason_of([&] { relay.request("@tool", "", for_ann()); }), SLUICE_DENIED);
+  EXPECT_EQ(reason_of([&] { relay.with(for_ann()).request("@tool", ""); }), SLUICE_DENIED);
 }
 
 TEST_F(LibraryMetadata, AParentFromAnotherTenantPassesOnNothing) {
@@ -157,11 +203,11 @@ TEST_F(LibraryMetadata, AParentFromAnotherTenantPassesOnNothing) {
 TEST_F(LibraryMetadata, MalformedValuesAreInvalid) {
   const std::string with_zero = std::string(kAnn) + '\0' + "e";
   for (const std::string& user : {std::string("ann"), with_zero})
-    EXPECT_EQ(reason_of([&] { ask_tool({.for_user = user}); }), SLUICE_INVALID);
+    EXPECT_EQ(reason_of([&] { ask_tool_with({.for_user = user}); }), SLUICE_INVALID);
   for (const Map& entries :
        {Map{{"a=b", "c"}}, Map{{"k", with_zero}}, Map{{"k", std::string(8191, 'v')}}})
-    EXPECT_EQ(reason_of([&] { ask_tool({.metadata = entries}); }), SLUICE_INVALID);
-  EXPECT_EQ(ask_tool({.metadata = {{"k", std::string(8190, 'v')}}}).size(), 8192U);
+    EXPECT_EQ(reason_of([&] { ask_tool_with({.metadata = entries}); }), SLUICE_INVALID);
+  EXPECT_EQ(ask_tool_with({.metadata = {{"k", std::string(8190, 'v')}}}).size(), 8192U);
 
   sluice_call call{};
   call.size = sizeof call;

@@ -3,7 +3,7 @@ test('agent_engine', executable('agent_engine_test', 'blocks_test.cpp', 'compres
   'callers_test.cpp', 'errors_test.cpp', 'patience_test.cpp', 'turns_test.cpp', 'runs_test.cpp', 'sharing_test.cpp',
   'closing_test.cpp', 'serving_test.cpp', 'simulation_test.cpp', 'transport_test.cpp', 'vectors_test.cpp',
   'attempts_test.cpp', 'tool_calls_test.cpp', 'transport_part_test.cpp', 'caller_part_test.cpp', 'server_part_test.cpp',
-  'long_path_test.cpp', 'free_slots_test.cpp',
+  'long_path_test.cpp', 'unusable_reply_test.cpp', 'free_slots_test.cpp', 'closed_port_test.cpp', 'slot_table_test.cpp',
   dependencies: [agent_engine_dep, crypto_dep, gtest_dep, gmock_dep], override_options: grouped + long_tested),
   protocol: 'gtest', suite: 'unit', timeout: 120)
 test('agent_session', executable('agent_session_test', 'session_changes_test.cpp', 'session_test.cpp',
@@ -13,9 +13,13 @@ test('agent_session', executable('agent_session_test', 'session_changes_test.cpp
   'call_counts_test.cpp', 'call_reporter_test.cpp', 'traces_test.cpp', 'records_test.cpp', 'jobs_test.cpp',
   'handover_test.cpp', 'publisher_test.cpp', 'client_rules_test.cpp', 'record_order_test.cpp', 'rotation_test.cpp',
   'selector_changes_test.cpp', 'record_moves_test.cpp', 'own_message_test.cpp', 'context_test.cpp',
-  'context_transport_test.cpp',
+  'context_transport_test.cpp', 'shared_batch_test.cpp',
   dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit', timeout: 120)
+test('agent_io', executable('agent_io_test', 'reader_election_test.cpp', 'spin_policy_test.cpp',
+  'join_proof_test.cpp',
+  dependencies: [agent_dep, gtest_dep], override_options: grouped),
+  protocol: 'gtest', suite: 'unit')
 if not get_option('agent-only')
   test('call_report', executable('call_report_test', 'call_parents_test.cpp', 'call_report_test.cpp',
     dependencies: [agent_dep, report_reader_dep, gtest_dep, gmock_dep], override_options: grouped),
@@ -29,6 +33,7 @@ test('agent_library', executable('agent_library_test', 'library_batch_test.cpp',
   'library_parts_test.cpp', 'library_selectors_test.cpp', 'library_service_test.cpp', 'library_test.cpp',
   'library_testing_test.cpp', 'library_files_test.cpp', 'library_handlers_test.cpp', 'library_traces_test.cpp',
   'library_callers_test.cpp', 'library_exit_test.cpp', 'library_metadata_test.cpp', 'library_compression_test.cpp',
+  'library_takeover_test.cpp',
   link_with: toy_router_lib, dependencies: [agent_dep, gtest_dep, gmock_dep], override_options: grouped),
   protocol: 'gtest', suite: 'unit')
 if get_option('agent-only') and not meson.is_cross_build()
@@ -41,7 +46,9 @@ slow_agent = executable('slow-agent', 'slow.cpp', dependencies: agent_dep)
 replica_agent = executable('replica-agent', 'replica.cpp', dependencies: agent_dep)
 # The example, for scenarios with real routers.
 echo_agent = executable('echo-agent', '../../../../include/sdk/examples/echo.cpp', dependencies: agent_dep)
-if meson.is_cross_build()
+if meson.is_cross_build() and not get_option('agent-only')
+  subdir_done()  # the build of the library alone tests the wheel
+elif meson.is_cross_build()
   other_python = executable('python', 'python_main.cpp', dependencies: dependency('python3-embed'))
   test('agent_wheel', find_program('wheel.sh'), suite: 'unit', timeout: 60,
     args: [meson.project_source_root(), python_wheel, toy_router.full_path(), other_python.full_path(),

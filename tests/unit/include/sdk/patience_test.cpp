@@ -33,6 +33,34 @@ TEST_F(PatienceTest, ACallWaitsForAFirstMemberAsLongAsItIsTold) {
   EXPECT_EQ(succeeded_, 1u);
 }
 
+TEST_F(PatienceTest, ALargeRequestThatWaitedForAFirstMemberIsSentOnce) {
+  world_.weather() = {.delay_ns = 100 * kNsPerMs, .ns_per_byte = 1000};
+  const std::string text(1 << 20, 'x');
+  ask({.to = capability_,
+       .payload = Payload::copy(std::as_bytes(std::span(text))),
+       .flags = SLUICE_ANSWER_WANTED,
+       .wait_ns = 20 * kNsPerSecond});
+  run(5 * kNsPerSecond);
+  std::size_t bytes = 0;
+  world_.watch = [&](const std::string& datagram) { bytes += datagram.size(); };
+  member(0);
+  time_for(1);
+  EXPECT_EQ(succeeded_, 1u);
+  EXPECT_LT(bytes, 2 * text.size());
+}
+
+TEST_F(PatienceTest, ALongTransferSurvivesARouteThatIsBrieflyMissing) {
+  world_.weather() = {.delay_ns = 10 * kNsPerMs, .ns_per_byte = 8000};
+  const Member& receiver = member(0);
+  ask(name(receiver), SLUICE_ANSWER_WANTED, 1 << 20);
+  run(kNsPerSecond);
+  world_.forget(receiver.agent);
+  run(300 * kNsPerMs);
+  world_.remember(receiver.agent);
+  EXPECT_GT(time_for(1), 5 * kNsPerSecond);
+  EXPECT_EQ(succeeded_, 1u);
+}
+
 TEST_F(PatienceTest, AMissingAgentIsNamedAlsoIfOtherCallersFillTheHoldQueue) {
   world_.tells_missing = [this] {  // as with the default times of hold and negative cache
     return world_.now_ns % (1500 * kNsPerMs) < 500 * kNsPerMs ? NoticeReason::kCongested

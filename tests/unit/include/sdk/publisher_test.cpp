@@ -128,5 +128,100 @@ TEST_F(PublisherTest, TheWaitIsLimitedAndEndsBeforeADeadline) {
   EXPECT_THAT(publication->silent_routers, ElementsAre("far"));
 }
 
+// Many records are queued after the router's permission to batch them has expired.
+class ExpiredTermsTest : public PublisherTest {
+ protected:
+  static constexpr std::size_t kRecords = 900;
+
+  void permit_batches(std::uint64_t until_ns) { world_[0].router().shares_until_ns = until_ns; }
+  void queue_after_expiry() {
+    enqueue("t=1");
+    run(Far::kAnswers, 150);
+    received_.clear();
+    for (std::size_t n = 0; n < kRecords; ++n)
+      enqueue("t=1");
+  }
+};
+
+TEST_F(ExpiredTermsTest, ABacklogWaitsForTheRenewalAndAsksForIt) {
+  permit_batches(world_.now_ns + (100 * kNsPerMs));
+  queue_after_expiry();
+  run(Far::kAnswers, 150);
+  EXPECT_EQ(received_.size(), TermsWait::kMaxSingles);
+  world_[0].needs_terms();
+  run(Far::kAnswers, 1);
+  EXPECT_TRUE(world_[0].needs_terms());
+  permit_batches(kNever);
+  run(Far::kAnswers, 40);
+  EXPECT_EQ(received_.size(), kRecords);
+}
+
+TEST_F(ExpiredTermsTest, AnotherSubscriberDoesNotWaitForABacklog) {
+  permit_batches(world_.now_ns + (100 * kNsPerMs));
+  queue_after_expiry();
+  run(Far::kAnswers, 80);
+  ASSERT_EQ(received_.size(), TermsWait::kMaxSingles);
+  subscriber_ = world_.id(world_.add());
+  RecordOptions options;
+  options.deadline_ns = world_.now_ns + (20 * kNsPerMs);
+  const auto publication = publisher_.publish({"t=2"}, std::move(options), world_.now_ns);
+  run(Far::kAnswers, 20);
+  ASSERT_TRUE(publication->is_done());
+  EXPECT_EQ(publication->outcomes.at(subscriber_).reason, SLUICE_OK);
+  EXPECT_EQ(received_.size(), TermsWait::kMaxSingles) << "The backlog must still wait.";
+}
+
+TEST_F(ExpiredTermsTest, AwaitedRecordsDoNotWaitForEachOther) {
+  permit_batches(world_.now_ns + (100 * kNsPerMs));
+  enqueue("t=1");
+  run(Far::kAnswers, 150);
+  received_.clear();
+  for (std::size_t n = 0; n < kRecords; ++n) {
+    RecordOptions options;
+    options.payload = Payload::copy(std::as_bytes(std::span("x")));
+    publisher_.publish({"t=1"}, std::move(options), world_.now_ns);
+  }
+  run(Far::kAnswers, 150);
+  EXPECT_EQ(received_.size(), kRecords);
+}
+
+TEST_F(ExpiredTermsTest, EachRecordOfABatchCountsAsACall) {
+  world_[0].call_counts().set_enabled(true);
+  permit_batches(kNever);
+  queue_after_expiry();
+  world_[0].call_counts().take();
+  const std::uint64_t datagrams = world_.datagrams();
+  run(Far::kAnswers, 150);
+  ASSERT_LT(world_.datagrams() - datagrams, kRecords / 2) << "The records were not batched.";
+  const auto rows = world_[0].call_counts().take();
+  ASSERT_EQ(rows.size(), 1U);
+  EXPECT_EQ(rows[0].calls, kRecords);
+  EXPECT_EQ(rows[0].waited.total(), kRecords);
+  EXPECT_EQ(rows[0].taken.total(), kRecords);
+}
+
+TEST_F(ExpiredTermsTest, TheWaitEndsWithoutAnAnswer) {
+  permit_batches(world_.now_ns + (100 * kNsPerMs));
+  queue_after_expiry();
+  run(Far::kAnswers, 400);
+  EXPECT_EQ(received_.size(), kRecords);
+}
+
+TEST_F(ExpiredTermsTest, ARefusalEndsTheWait) {
+  permit_batches(world_.now_ns + (100 * kNsPerMs));
+  queue_after_expiry();
+  run(Far::kAnswers, 80);
+  permit_batches(0);
+  run(Far::kAnswers, 70);
+  EXPECT_EQ(received_.size(), kRecords);
+}
+
+TEST_F(ExpiredTermsTest, NothingWaitsForARouterWhosePermissionsArriveTooLate) {
+  permit_batches(1);
+  queue_after_expiry();
+  run(Far::kAnswers, 150);
+  EXPECT_EQ(received_.size(), kRecords);
+}
+
 }  // namespace
 }  // namespace sluice::agentlib::publisher_test

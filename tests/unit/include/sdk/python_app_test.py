@@ -17,7 +17,7 @@ import tempfile
 import threading
 import unittest
 from collections.abc import AsyncIterator, Iterator, Sequence
-from typing import Annotated, Any, Literal, Optional, Union
+from typing import Annotated, Any, Literal, NamedTuple, Optional, Union
 from unittest import mock
 
 from pydantic import VERSION, BaseModel, Field
@@ -39,6 +39,14 @@ class Secret(Line):
 class Order(BaseModel):
     lines: list[Line]
     due: Optional[datetime.datetime] = Field(None, alias="dueAt")
+
+
+class Spot(NamedTuple):
+    x: int
+
+
+class Outdated(BaseModel):
+    spot: Spot = Field(deprecated=True)
 
 
 class Tree(BaseModel):
@@ -234,6 +242,17 @@ class AppTest(unittest.IsolatedAsyncioTestCase):
         with self.assertLogs("sluice"):
             reply = await returning(Tree, Tree(children=[tree])).ask()
         self.assertEqual(reply.text, '{"children":[' * 122 + "]}" * 122)
+
+    async def test_a_deprecated_field_is_sent(self):
+        self.assertEqual((await returning(Outdated, Outdated(spot=Spot(1))).ask()).json(), {"spot": [1]})
+
+    async def test_a_proxy_of_a_dataclass_is_sent(self):
+        class Proxy:
+            __class__ = Point
+
+            def __getattr__(self, name):
+                return getattr(Point(1), name)
+        self.assertEqual((await returning(Point, Proxy()).ask()).json(), {"x": 1})
 
     async def test_other_callables(self):
         async def add(a: int, b: int = 1) -> int:

@@ -102,8 +102,12 @@ class AgentTest(WithRouter, unittest.IsolatedAsyncioTestCase):
     async def test_compress_encrypted_reaches_the_library_with_its_threshold(self):
         with self.assertRaisesRegex(sluice.Error, "'compress-encrypted' needs a threshold"):
             await self.agent("other", sluice.connect, compress_encrypted=True)
+        plaintext_only = _native.lib.SLUICE_COMPRESS_PLAINTEXT_ONLY
         cases = [({"compress": 4096, "compress_encrypted": True}, _native.lib.SLUICE_COMPRESS_ENCRYPTED + 4096),
-                 ({"compress": 4096, "compress_encrypted": False}, 4096), ({"compress": 4096}, 4096)]
+                 ({"compress": 4096, "compress_encrypted": False}, plaintext_only + 4096),
+                 ({"compress_encrypted": False}, plaintext_only), ({"compress_encrypted": None}, 0),
+                 ({"compress": _native.lib.SLUICE_COMPRESS_ENCRYPTED + 4096}, (16 << 20) + 1),
+                 ({"compress": 4096}, 4096)]
         for options, field in cases:
             with unittest.mock.patch.object(_native, "_call", wraps=_native._call) as call:
                 await (await self.agent("other", sluice.connect, **options)).close()

@@ -19,6 +19,7 @@ from socket import SHUT_RDWR
 from python_bridging_test import BridgingTest  # noqa: F401
 from python_callers_test import CallersTest  # noqa: F401
 from python_closing_test import ClosingTest  # noqa: F401
+from python_eager_test import EagerTest  # noqa: F401
 from python_jobs_test import JobsTest  # noqa: F401
 from python_lifetime_test import LifetimeTest  # noqa: F401
 from python_metadata_test import MetadataTest  # noqa: F401

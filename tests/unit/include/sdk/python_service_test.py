@@ -175,6 +175,25 @@ class AsyncTest(WithRouter, unittest.IsolatedAsyncioTestCase):
                     await asyncio.wait_for(calls, 30)
                 self.assertEqual(len(started), 2)
 
+    async def test_a_timeout_does_not_interrupt_the_clean_up_of_a_handler(self):
+        async with self.agent("asker") as asker, self.agent("server", close_timeout_ms=600_000) as server:
+            begun, reported = asyncio.Event(), []
+            asker.serve(lambda message: reported.append(message.text))
+
+            @server.serve
+            async def hang(_):
+                try:
+                    begun.set()
+                    await asyncio.sleep(600)
+                finally:
+                    await asyncio.sleep(1.5)
+                    await server.send("python/test/asker/1", "saved")
+
+            await asyncio.gather(asker.send(SERVER), begun.wait())
+            with self.assertLogs("sluice"):
+                await server.close(timeout=0)
+        self.assertEqual(reported, ["saved"])
+
     async def test_a_timeout_also_ends_the_waits_for_a_silent_network(self):
         async with self.agent("asker") as asker, self.agent("server", close_timeout_ms=600_000,
                                                             accept_timeout_ms=600_000) as server:

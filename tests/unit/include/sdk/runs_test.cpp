@@ -108,7 +108,7 @@ TEST_F(RunsTest, AMemberThatTheRouterLeavesOutGetsAtMostTheRestOfItsRun) {
   world_.withdraw(members_[0].agent, capability_.id);
   const std::size_t begun = members_[0].begun;
   call(200);
-  EXPECT_LT(members_[0].begun - begun, Runs::kMaxCalls);
+  EXPECT_LT(members_[0].begun - begun, RunLengths::kMaxRunLength);
 }
 
 TEST_F(RunsTest, AMemberThatEndsBetweenTwoCallsFailsNone) {
@@ -155,7 +155,7 @@ TEST_F(RunsTest, ARequestThatAForgottenMemberMayHaveIsNotRepeated) {
 TEST_F(RunsTest, APauseEndsTheRunSoThatADeadMemberTakesNoCall) {
   add_members(2);
   call(4110);
-  run(Runs::kPauseNs);
+  run(SlotTable::kPauseNs);
   for (const Member& one : members_)
     world_.stop(one.agent);
   const Member& next = member(0);

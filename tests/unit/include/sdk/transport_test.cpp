@@ -418,8 +418,8 @@ TEST_F(Transport, AgentsLearnWhoCanExpandThoughRepliesReplaceAcknowledgements) {
     ask(to(b_), 10);
     ASSERT_EQ(run().replies, 1u);
     idle(kNsPerMs / 2);
-    EXPECT_TRUE(world_[a_].expands(world_.id(b_))) << start;
-    EXPECT_TRUE(world_[b_].expands(world_.id(a_))) << start;
+    EXPECT_TRUE(world_[a_].may_compress_for(world_.id(b_))) << start;
+    EXPECT_TRUE(world_[b_].may_compress_for(world_.id(a_))) << start;
   }
 }
 

@@ -4,13 +4,28 @@ import {once} from 'node:events';
 import {mkdtempSync, writeFileSync} from 'node:fs';
 import {connect} from 'sluice-agent';
 import {Kind} from './node_modules/sluice-agent/dist/frames.js';
-import {PASS, gateway, it, open, text} from './typescript_peer.mjs';
+import {FROM, PASS, gateway, it, open, text} from './typescript_peer.mjs';
 
 it('a file may have the keys for compression, which a client ignores', async (t) => {
   const file = `${mkdtempSync('agent-')}/web.agent`;
   writeFileSync(file, `${PASS}\ncompress: 4096\ncompress-encrypted: true\n`);
   const {hello} = await open(t, {file});
   assert.equal(hello.pass, PASS);
+});
+
+it('only the environment reroutes eager requests', async (t) => {
+  t.after(() => delete process.env.SLUICE_REROUTE_EAGER);
+  for (const [value, more] of [['', {}], ['0', {}], ['1', {reroute: true}]]) {
+    process.env.SLUICE_REROUTE_EAGER = value;
+    const {peer, agent} = await open(t);
+    const reply = agent.request('@a', '', {eager: true});
+    const call = await peer.expect(Kind.call);
+    assert.deepEqual(call.fields, {to: '@a', mode: 'request', eager: true, ...more});
+    peer.send(Kind.part, call.call, {from: FROM}, '', true);
+    await reply;
+  }
+  process.env.SLUICE_REROUTE_EAGER = 'no';
+  await assert.rejects(connect(), {reason: 'invalid', message: /must be 0 or 1/});
 });
 
 it('the next gateway gets name, new pass, offers, and the calls that have waited', async (t) => {

@@ -87,6 +87,8 @@ for (const mode of ['request', 'send']) {
     ];
     await serve('work', async (message) => {
       message.user.name = 'bob';
+      Object.assign(message, {user: 'bob', metadata: {b: '2'}});
+      assert.deepEqual([message.user, message.metadata], ['bob', {b: '2'}]);
       for (const [step] of steps) await step();
     });
     ask(2, '', {capability: 'work', mode, ...RECEIVED});

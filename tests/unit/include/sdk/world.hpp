@@ -84,6 +84,7 @@ class World {
   }
   void offer(std::size_t agent, const Id& capability) { members_[capability].push_back(agent); }
   void forget(std::size_t agent) { by_id_.erase(id(agent)); }
+  void remember(std::size_t agent) { by_id_[id(agent)] = agent; }
   void withdraw(std::size_t agent, const Id& capability) {
     std::erase(members_[capability], agent);
   }

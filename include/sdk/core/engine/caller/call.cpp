@@ -43,6 +43,8 @@ void Call::complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t 
   if (!to.identity()) frame.clear_post();
   if (context) context->note_fragment(to);
   RecordSender::complete_frame(*this, frame);
+  if (sending.first_fragments && frame.offset() == 0)
+    sending.first_fragments->note_sent(frame.packet(), now_ns);
   if (sending.transfer != 0) return;
   const std::uint64_t transfer = sending.message->transfer;
   sending.transfer = transfer;

@@ -15,8 +15,9 @@
 #include "sdk/core/engine/caller/callee.hpp"
 #include "sdk/core/engine/caller/context_block.hpp"
 #include "sdk/core/engine/caller/fan_out.hpp"
+#include "sdk/core/engine/caller/first_fragments.hpp"
 #include "sdk/core/engine/caller/replica_selection.hpp"
-#include "sdk/core/engine/caller/runs.hpp"
+#include "sdk/core/engine/caller/slot_table.hpp"
 
 namespace sluice::agentlib {
 
@@ -50,7 +51,8 @@ struct Receiver {
   Peer* peer = nullptr;
   std::uint64_t transfer = 0;  // is 0 until the first fragment is sent
   // The receiver's latest sign of life for this call: an acknowledgement, a reply fragment or a
-  // list of open requests. It is 0 until the receiver has some of the message.
+  // list of open requests. It is 0 until the receiver has some of the message, and while the
+  // receiver refuses the rest as busy.
   std::uint64_t heard_ns = 0;
 };
 // The transport is sending the message or its first chunk, which is not fully acknowledged yet.
@@ -60,6 +62,9 @@ struct Sending : Receiver {
   std::uint32_t offers = 0;  // how many offers preceded the receiver's acceptance
   // For a repeatable request that has skipped its offer, this is when to look for another replica.
   std::uint64_t reconsider_ns = kNever;
+  // This is empty unless Call::follows_closed_port().
+  std::optional<FirstFragments> first_fragments = std::nullopt;
+  std::uint64_t busy_ns = 0;  // when the receiver last refused a fragment as busy
 };
 // The receiver has the message or its first chunk. Further chunks are sent in this state.
 struct AwaitingReply : Receiver {
@@ -159,6 +164,12 @@ struct Call final : MessageSource, Timed, InBlock {
   bool is_one_way_by_name() const noexcept {
     return !takes_turns() && !options.to.capability && !options.handler;
   }
+  // Returns whether the request goes to another replica if its replica's host refuses it. Such a
+  // report is no proof, so the program must accept a second run, and a call moves only once.
+  bool follows_closed_port() const noexcept {
+    return (has(SLUICE_REPEATABLE) || (has(SLUICE_EAGER) && options.reroutes_eager)) &&
+           options.to.capability && wants_reply() && !upload && !attempts.may_have_run;
+  }
   std::uint8_t priority() const noexcept {
     return options.priority.value_or(SLUICE_NORMAL_PRIORITY);
   }
@@ -190,8 +201,9 @@ struct Call final : MessageSource, Timed, InBlock {
   }
 
   // Adds the remaining time and the fields of ordered messages to a fragment, and removes the post
-  // flag in plaintext. It also updates Attempts::queued_ns. At the first fragment, it stores the
-  // transfer number and registers the call with the peer, so that replies find it.
+  // flag in plaintext. It also updates Attempts::queued_ns and Sending::first_fragments. At the
+  // first fragment, it stores the transfer number and registers the call with the peer, so that
+  // replies find it.
   void complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) override;
   // Writes the trace context, CallOptions::header_option, and the option for the context block.
   void write_options(std::span<std::byte> to) const override;

@@ -108,6 +108,9 @@ struct CallOptions {
   std::uint64_t silence_ns = 0;  // the idle timeout of both sides, or 0 for the default
   bool is_member = false;        // This agent offers the capability itself, which errors mention.
   bool is_post = false;          // The call carries an encrypted post, and produces no events.
+  // With SLUICE_EAGER, the request leaves a replica whose host reports a closed port, although a
+  // false report then makes it run twice.
+  bool reroutes_eager = false;
   // The name of `to` or `handler`, if that is a plain capability. A replica's pass must allow it.
   std::shared_ptr<const std::string> capability = nullptr;
   // The service of a named receiver, and the MCP tool. Both only label the call's statistics.

@@ -41,6 +41,10 @@ void CallRecovery::handle_busy(Call& call, Peer& peer, RefusalView refusal, std:
   const RetryPolicy& retry = *call.options.retry;
   const BusyAnswer busy = refusal.busy();
   RecordSender::handle_busy(peer);
+  // A busy receiver is not silent. The call waits for acceptance, counted from its last progress.
+  Sending& sending = *call.as<Sending>();
+  sending.busy_ns = now_ns;
+  call.attempts.started_ns = std::max(call.attempts.started_ns, sending.message->acknowledged_ns());
   if (busy.is_at_work) {
     // The peer had begun nothing of the message, and now refuses all earlier packets, too.
     Sender::deny_through(*call.as<Sending>()->message, refusal.refused_packet());
@@ -91,6 +95,41 @@ void CallRecovery::handle_fragment_notice(Peer& peer, const Outgoing& message, N
   if (message.is_own_part() && !is_unroutable(reason))
     call = callee_of(peer).calls.find(message.transfer);  // A rule may refuse a later chunk.
   if (call != nullptr) note_undelivered(*call, reason, now_ns);
+}
+
+void CallRecovery::handle_closed_port(Peer& peer, const ClosedPort& refused, std::uint64_t now_ns) {
+  callee_of(peer).closed_ns = now_ns;
+  std::vector<std::uint32_t> packets = peer.sender().followers_of(refused.sequence.get());
+  packets.push_back(refused.sequence.get());
+  std::vector<Call*> moving;
+  for (const auto& message : peer.sender().messages()) {
+    Call* call = call_of(*message);
+    if (call == nullptr || message->acknowledged_ns() != 0) continue;
+    auto& sent = call->as<Sending>()->first_fragments;
+    const auto is_last_copy = [&](std::uint32_t packet) {
+      return sent->note_refused(packet, refused.timestamp_ns.get());
+    };
+    if (sent && std::ranges::any_of(packets, is_last_copy)) moving.push_back(call);
+  }
+  for (Call* call : moving) {
+    // The attempt counts, and a later failure does not claim that nothing was delivered.
+    call->attempts.may_have_run = true;
+    calls_.retry_or_fail(*call,
+                         {.reason = SLUICE_UNREACHABLE,
+                          .delivered = SLUICE_NOT_DELIVERED,
+                          .retryable = true,
+                          .text = "the replica's host reports that its process has exited"},
+                         now_ns);
+  }
+}
+
+void CallRecovery::handle_closed_port(const ClosedPort& refused, std::uint64_t now_ns) {
+  Call* call = offers_.open().find_by_sequence(refused.sequence.get());
+  if (call == nullptr || call->options.to.id != refused.destination ||
+      !call->is<ReplicaSelection>() || !call->offer()->is_direct || !call->follows_closed_port())
+    return;
+  call->offer()->due_ns = now_ns;
+  calls_.update(*call, now_ns);
 }
 
 void CallRecovery::note_undelivered(Call& call, NoticeReason reason, std::uint64_t now_ns) {

@@ -1,11 +1,13 @@
 // Decides whether a call waits, tries again or fails when its message does not get through: after
 // a refusal, a router's notice, or a restart of either agent. A message is sent to another process
-// only if it certainly has not run, or is repeatable. Has no clock; one thread.
+// only if it certainly has not run, or if the program accepts a second run. Has no clock; one
+// thread.
 #pragma once
 
 #include <cstdint>
 
 #include "sdk/core/engine/caller/calls.hpp"
+#include "sluice/wire/closed_port.hpp"
 
 namespace sluice::agentlib {
 
@@ -29,6 +31,14 @@ class CallRecovery {
   void handle_offer_notice(const Envelope& about, NoticeReason reason, std::uint64_t now_ns);
   void handle_fragment_notice(Peer& peer, const Outgoing& message, NoticeReason reason,
                               std::uint64_t now_ns);
+  // Handles the report that the peer's host has refused a datagram. A request for which
+  // Call::follows_closed_port() holds goes to another replica once every transmission of its first
+  // fragment has been refused. Other messages stay, because the report may be forged, and the
+  // network may have delivered a duplicate before the peer died.
+  void handle_closed_port(Peer& peer, const ClosedPort& refused, std::uint64_t now_ns);
+  // Handles such a report about a datagram to a capability. If that has carried a whole repeatable
+  // request, the call makes the ordinary offer now that its timer would have made later.
+  void handle_closed_port(const ClosedPort& refused, std::uint64_t now_ns);
 
   // Fails all calls to a program that does not use this library, and so acknowledges nothing.
   void fail_unsupported(Peer& peer, std::uint64_t now_ns);

@@ -105,31 +105,34 @@ void CallStatistics::count(const Call& call, const Failure* failure, std::uint64
        tool_call::is_misdirected(call.options.has_fallback, failure->reason, failure->delivered)))
     return;
   for_each_key(kind_of(call), call.options, [&](const CallKey& key) {
+    if (failure == nullptr)
+      return count_in_row(call, key, nullptr, call.options.batch_size, now_ns);
     for (std::uint32_t left = call.options.batch_size; left != 0; --left)
-      count_in_row(call, key, failure, now_ns);
+      count_in_row(call, key, failure, 1, now_ns);
   });
 }
 
 void CallStatistics::count_in_row(const Call& call, const CallKey& key, const Failure* failure,
-                                  std::uint64_t now_ns) {
+                                  std::uint32_t messages, std::uint64_t now_ns) {
   const CallOptions& given = call.options;
   const Peer* peer = call.peer();
   const bool is_missing = given.to.capability && call.attempts.missing_ns != 0 && peer == nullptr;
   // A bridge greets before the call itself, which is not made if the greeting finds nobody.
   if (is_greeting(call) && !(failure != nullptr && is_missing)) return;
   CallRow& row = call_counts_.row(key, now_ns);
-  ++row.calls;
+  row.calls += messages;
   const Id* member = member_of(call);
   MemberCalls* one = member != nullptr ? row.member(*member) : nullptr;
-  if (member != nullptr) ++(one != nullptr ? one->calls : row.calls_at_other_members);
+  if (member != nullptr) (one != nullptr ? one->calls : row.calls_at_other_members) += messages;
   const sluice_reason reason = failure != nullptr ? reason_of(call, *failure, now_ns) : SLUICE_OK;
   if (one != nullptr) count_time_at_member(call, reason, now_ns, *one);
   const std::uint64_t begin_ns = call.attempts.first_ns;
   const std::uint64_t taken_us = microseconds_between(begin_ns, now_ns);
   if (!given.to.all) {
-    row.waited.add(member != nullptr ? microseconds_between(begin_ns, call.attempts.started_ns)
-                                     : taken_us);
-    row.taken.add(taken_us);
+    const std::uint64_t waited_us =
+        member != nullptr ? microseconds_between(begin_ns, call.attempts.started_ns) : taken_us;
+    row.waited.add_repeated(waited_us, messages);
+    row.taken.add_repeated(taken_us, messages);
   }
   // A reader that leaves a stream has had its answer.
   if (reason == SLUICE_CANCELLED && call.has_parts) failure = nullptr;

@@ -41,9 +41,9 @@ class CallStatistics {
   // Adds one ended call to the key's row, to its replica and to a parent that waits for it, with
   // its waiting time, duration and outcome. A stream that its reader has cancelled is a success.
   // The error text of an encrypted call is hidden by default, and a bridge's greeting counts only
-  // if it finds no replica.
+  // if it finds no replica. `messages` exceeds 1 only for a batch that has succeeded.
   void count_in_row(const Call& call, const CallKey& key, const Failure* failure,
-                    std::uint64_t now_ns);
+                    std::uint32_t messages, std::uint64_t now_ns);
 
   const EngineInputs& inputs_;
   CallCounts& call_counts_;

@@ -52,6 +52,8 @@ struct Callee final : PeerExtension {
   // prevent a repeated invitation from being declined.
   std::uint64_t followed_offer = 0;
   std::uint64_t followed_call = 0;
+  // When its host last reported a closed port. Until it is heard again, no call skips its offer.
+  std::uint64_t closed_ns = 0;
   // The agent's EngineOptions::replica_tag, which shows that two agents belong to one program.
   std::uint32_t replica_tag = 0;
   bool accepts_tools = false;    // Its latest accept frame announced routed tool calls.

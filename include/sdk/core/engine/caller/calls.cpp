@@ -202,6 +202,7 @@ void Calls::choose(Call& call, Peer& peer, std::uint64_t now_ns) {
   offers_.withdraw(call, &peer);
   call.attempts.may_have_run |= call.offer()->is_direct && call.offer()->may_have_arrived;
   call.attempts.was_busy = false;
+  call.attempts.missing_ns = 0;  // The notices about its offers do not concern this receiver.
   send_to(call, peer, now_ns);
 }
 
@@ -281,7 +282,8 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   }
   if (inputs_.options.compresses && !peer.knows_features()) peer.request_probe();
   peer.request_timeout(call.options.silence_ns);
-  call.state.emplace<Sending>(Sending{{.peer = &peer}, message.get(), offers});
+  auto& sending = call.state.emplace<Sending>(Sending{{.peer = &peer}, message.get(), offers});
+  if (call.follows_closed_port()) sending.first_fragments.emplace(inputs_.options);
   call.attempts.started_ns = now_ns;
   peer.sender().add(std::move(message));
   update(call, now_ns);
@@ -307,8 +309,9 @@ void Calls::mark_delivered(Call& call, Peer& peer, std::uint64_t transfer, std::
   call.attempts.missing_ns = 0;
   if (call.wants_reply() || call.upload || RecordSender::hold(call)) {
     update(call, now_ns);
-    if (call.upload) send_chunks(call, now_ns);
-    return;
+    if (!call.upload) return;
+    compress_early_chunks(call);
+    return send_chunks(call, now_ns);
   }
   succeed(SLUICE_EVENT_DELIVERED, call, nullptr);
 }
@@ -336,7 +339,12 @@ void Calls::advance(std::uint64_t now_ns) {
 }
 
 void Calls::handle_timer(Call& call, std::uint64_t now_ns) {
-  if (auto* sending = call.as<Sending>()) sending->heard_ns = sending->message->acknowledged_ns();
+  if (auto* sending = call.as<Sending>()) {
+    const std::uint64_t acknowledged_ns = sending->message->acknowledged_ns();
+    sending->heard_ns = acknowledged_ns >= sending->busy_ns ? acknowledged_ns : 0;
+    // A receiver that has acknowledged fragments since a router's notice is no longer missing.
+    if (acknowledged_ns > call.attempts.missing_ns) call.attempts.missing_ns = 0;
+  }
   RecordSender::refresh(call);
   const auto cause = timers_.overdue(call, now_ns);
   if (!cause) return update(call, now_ns);

@@ -10,9 +10,10 @@
 #include "sdk/core/engine/caller/call_errors.hpp"
 #include "sdk/core/engine/caller/call_statistics.hpp"
 #include "sdk/core/engine/caller/call_timers.hpp"
-#include "sdk/core/engine/caller/lookahead.hpp"
+#include "sdk/core/engine/caller/lookahead_series.hpp"
 #include "sdk/core/engine/caller/offer_sender.hpp"
 #include "sdk/core/engine/caller/record_sender.hpp"
+#include "sdk/core/engine/caller/run_lengths.hpp"
 #include "sdk/core/engine/common/slots.hpp"
 
 namespace sluice::agentlib {
@@ -151,9 +152,9 @@ class Calls {
   // Sends the message without an offer if a replica allows that, and returns whether it did. It
   // also sets Call::run, and requests the router's terms, on which runs depend.
   bool skip_offer(Call& call, std::uint64_t now_ns);
-  // Returns a replica that has accepted a lookahead offer, or null. If such calls are frequent, it
-  // also looks ahead for the next one.
-  Peer* pop_slot(const Call& call, std::uint64_t now_ns);
+  // If calls like this one are frequent and may skip their offers, looks ahead for the next one and
+  // returns true. `has_slot` says whether an earlier lookahead offer has found a slot for this one.
+  bool keep_looking_ahead(const Call& call, bool has_slot, std::uint64_t now_ns);
   // Retries a repeatable request whose replica is silent, once another replica has answered an
   // offer. An outage of the router or of the only replica thus uses up no attempt.
   void reconsider(Call& call, std::uint64_t now_ns);
@@ -200,6 +201,8 @@ class Calls {
   // Hands the waiting chunks to the transport once the first one has arrived. In Buffering, it
   // calls buffer_chunks() instead.
   void send_chunks(Call& call, std::uint64_t now_ns);
+  // Call this when the first chunk has arrived, and before send_chunks().
+  void compress_early_chunks(Call& call);
   // Enters Buffering, for a receiver that accepts only whole messages. After the last chunk, it
   // joins all of them and starts a new attempt. Fails the call if they exceed 16 MiB.
   void buffer_chunks(Call& call, std::uint64_t now_ns);
@@ -220,8 +223,9 @@ class Calls {
   CallTimers timers_{inputs_, transport_};
   RecordSender records_{inputs_, transport_};
   Slots<Call> calls_;
-  Runs runs_;  // the permissions to send to a replica without an offer
-  Lookahead lookahead_;
+  SlotTable slots_;  // the permissions to send to a replica without an offer
+  RunLengths run_lengths_;
+  LookaheadSeries series_;
   ChunkJoiner joiner_{memory_};
   std::optional<Failure> denial_;
   std::uint64_t submitted_ = 0;  // the number of calls so far

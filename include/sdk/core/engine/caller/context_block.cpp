@@ -37,7 +37,7 @@ std::expected<std::unique_ptr<ContextBlock>, Failure> ContextBlock::create(
                                 .append("; create a pass with --act-for"));
     }
     user = {};
-    tally.lose_once(Counter::kDroppedUser);
+    tally.omit_user(sealing.claims && !sealing.claims->act_for.empty());
   }
   const std::string block = write_context_block(context.metadata, user);
   if (block.empty()) return nullptr;

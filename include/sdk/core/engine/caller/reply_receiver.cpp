@@ -65,8 +65,12 @@ void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, FragmentView
     return memory_.fits(frame.message_bytes(), MemoryShare::kAwaited);
   };
   Assembled got = peer.incoming().add(in, frame, fits_memory, false, now_ns);
-  if (got.refused != RefuseReason::kNone)
-    return transport_.refusals().refuse(peer.id(), frame, got.refused);
+  if (got.refused != RefuseReason::kNone) {
+    transport_.refusals().refuse(peer.id(), frame, got.refused);
+    if (got.refused == RefuseReason::kTooLarge || got.refused == RefuseReason::kDamaged)
+      fail_unusable(*call, peer, frame.transfer(), got.refused, now_ns);
+    return;
+  }
   if (is_fragmented(in, frame) || frame.is_chunk()) {
     transport_.acknowledge(peer, in, frame, got.message && frame.is_last_chunk(), now_ns);
   } else {
@@ -75,6 +79,26 @@ void ReplyReceiver::handle_fragment(Peer& peer, const Received& in, FragmentView
   if (!got.message) return;
   if (call->options.to.capability) note_answer(*call, peer, frame, now_ns);
   handle_reply(*call, *reply, frame, std::move(got.message), now_ns);
+}
+
+void ReplyReceiver::fail_unusable(Call& call, Peer& peer, std::uint64_t transfer, RefuseReason why,
+                                  std::uint64_t now_ns) {
+  Failure failure{.reason = SLUICE_SYSTEM,
+                  .delivered = SLUICE_DELIVERED,
+                  .text = "the reply is damaged and cannot be decoded"};
+  if (why == RefuseReason::kTooLarge) {
+    failure.reason = SLUICE_TOO_LARGE;
+    failure.text = "the reply is too large: this agent accepts at most " +
+                   std::to_string(memory_.max_payload_bytes()) +
+                   " bytes in one message or chunk; see max_memory";
+  }
+  auto* fan_out = call.as<FanOut>();
+  if (fan_out == nullptr) return calls_.fail(call, std::move(failure), now_ns);
+  FanOut::Reply& reply = fan_out->reply_of(peer.id());
+  calls_.joiner().discard(reply);
+  peer.incoming().drop_if(
+      [&](const Incoming& one) { return one.is_reply && one.transfer == transfer; });
+  reply.fail(failure.reason, std::move(failure.text));
 }
 
 void ReplyReceiver::note_answer(Call& call, const Peer& replica, FragmentView frame,

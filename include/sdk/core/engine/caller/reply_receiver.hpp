@@ -25,6 +25,10 @@ class ReplyReceiver {
   void handle_list(Peer& peer, Bytes list, std::uint64_t now_ns);
 
  private:
+  // Fails the call whose reply is too large or damaged, because its sender gives up after the
+  // refusal. In a call to all, only this replica's reply fails.
+  void fail_unusable(Call& call, Peer& peer, std::uint64_t transfer, RefuseReason why,
+                     std::uint64_t now_ns);
   // Lets the next call, or one that waits, use the slot that this reply has freed.
   void note_answer(Call& call, const Peer& replica, FragmentView frame, std::uint64_t now_ns);
   // Returns the call that awaits this reply, or null. If an offer contained the whole request, the

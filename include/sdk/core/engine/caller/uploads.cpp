@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "sdk/core/engine/caller/calls.hpp"
+#include "sdk/core/engine/common/compression.hpp"
 
 namespace sluice::agentlib {
 
@@ -67,6 +68,22 @@ bool Calls::may_compress_chunks(std::uint64_t id) const noexcept {
   const Call* call = calls_.find(id);
   return call != nullptr && call->upload && call->is<AwaitingReply>() &&
          inputs_.options.may_compress_for(*call->peer());
+}
+
+// The program could not compress the chunks that it wrote before the first one had arrived. The
+// window limits their size.
+void Calls::compress_early_chunks(Call& call) {
+  const std::uint32_t threshold = inputs_.options.compress_from;
+  if (threshold == 0 || !may_compress_chunks(call.id)) return;
+  Upload& upload = *call.upload;
+  for (const auto& chunk : upload.waiting) {
+    const Bytes plain = chunk->payload.bytes();
+    auto compressed = plain.size() >= threshold ? compress(plain) : std::nullopt;
+    if (!compressed) continue;
+    upload.bytes_on_way -= plain.size() - compressed->size();
+    chunk->payload = std::move(*compressed);
+    chunk->memory = memory_.hold(chunk->payload.size() + sizeof(Outgoing));
+  }
 }
 
 void Calls::send_chunks(Call& call, std::uint64_t now_ns) {

@@ -80,6 +80,14 @@ class Counters {
   void lose_once(Counter counter) noexcept {
     (*this)[counter] == 0 ? lose(counter) : count(counter);
   }
+  // Counts a call that omits its inherited user. That is normal where nobody uses --act-for, so
+  // the one warning needs that claim in this agent's pass, or in the pass of an earlier caller.
+  void omit_user(bool has_claim) noexcept {
+    const bool warns =
+        (has_claim || has_delegating_caller_) && !std::exchange(warned_of_user_, true);
+    warns ? lose(Counter::kDroppedUser) : count(Counter::kDroppedUser);
+  }
+  void record_delegating_caller() noexcept { has_delegating_caller_ = true; }
   // Counts a failed call.
   void fail(sluice_reason reason) noexcept { ++failed_[reason]; }
   std::uint64_t operator[](Counter counter) const noexcept {
@@ -113,6 +121,8 @@ class Counters {
   std::array<std::uint64_t, SLUICE_SYSTEM + 1> failed_{};  // calls, by reason
   std::uint64_t quiet_until_ns_ = 0;                       // No warning is due before this time.
   bool has_unreported_ = false;
+  bool has_delegating_caller_ = false;
+  bool warned_of_user_ = false;
   bool is_warning_queued_ = false;  // This holds from begin_warning() to pop_warning().
 };
 

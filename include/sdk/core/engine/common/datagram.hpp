@@ -62,17 +62,19 @@ struct Received {
   }
 };
 
-// Returns nullopt if the datagram is not a message of this version.
+// Returns nullopt if the datagram is not a message of this version. The result is built in place,
+// because the loads of a copy would wait until the previous datagram's payload has been stored.
 inline std::optional<Received> parse(Bytes datagram) noexcept {
-  if (datagram.size() < kEnvelopeBytes) return std::nullopt;
+  std::optional<Received> in;
+  if (datagram.size() < kEnvelopeBytes) return in;
   const auto e = load<Envelope>(datagram.data());
   const std::size_t header = e.header_bytes();
   if (e.version() != kEnvelopeVersion || header < kEnvelopeBytes ||
       header + e.payload_length.get() > datagram.size()) {
-    return std::nullopt;
+    return in;
   }
-  return Received{e, datagram.subspan(header, e.payload_length.get()), nullptr,
-                  datagram.first(header)};
+  in.emplace(e, datagram.subspan(header, e.payload_length.get()), nullptr, datagram.first(header));
+  return in;
 }
 
 // Whether a data message has a frame. Without one, a program sent it as a single datagram.

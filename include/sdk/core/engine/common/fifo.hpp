@@ -19,6 +19,8 @@ class Fifo {
   const T& front() const noexcept { return items_[first_]; }
   T& operator[](std::size_t index) noexcept { return items_[first_ + index]; }
   const T& operator[](std::size_t index) const noexcept { return items_[first_ + index]; }
+  auto begin() noexcept { return items_.begin() + static_cast<std::ptrdiff_t>(first_); }
+  auto end() noexcept { return items_.end(); }
 
   void push(const T& item) { push(T(item)); }
   void push(T&& item) {
@@ -49,9 +51,10 @@ class Fifo {
     drop_front();
     return *item;
   }
-  // Like pop(), for an element that was moved out of front().
-  void drop_front() {
-    if (++first_ == items_.size()) clear();
+  // Like pop(), for elements that were moved out of the front.
+  void drop_front(std::size_t count = 1) {
+    first_ += count;
+    if (first_ == items_.size()) clear();
   }
   template <class Condition>
   void erase_if(const Condition& condition) {

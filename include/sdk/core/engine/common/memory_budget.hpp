@@ -27,12 +27,23 @@ class MemoryBudget {
 
   std::uint64_t used() const noexcept { return used_; }
   std::uint64_t limit() const noexcept { return limit_; }
+  // Returns the size of the largest message or chunk that the agent can receive.
+  std::uint64_t max_payload_bytes() const noexcept {
+    return std::min<std::uint64_t>(SLUICE_MAX_MESSAGE_BYTES, limit_);
+  }
   // Counts the bytes without checking the limit; see fits().
   void add(std::uint64_t bytes) noexcept { used_ += bytes; }
   void release(std::uint64_t bytes) noexcept { used_ -= bytes; }
   // Counts the bytes for as long as the result exists.
   Counted hold(std::uint64_t bytes) noexcept { return {used_, bytes}; }
+  // Marks bytes that are already counted as a complete message that waits for room to expand.
+  Counted mark_unexpanded(std::uint64_t bytes) noexcept { return {unexpanded_, bytes}; }
 
+  // Returns whether a compressed message, which is counted but not marked, may grow to `size`.
+  // Marked messages are ignored, because they would otherwise wait for each other forever.
+  bool may_expand(std::uint64_t compressed_bytes, std::uint64_t size) const noexcept {
+    return used_ - unexpanded_ - compressed_bytes + size <= limit_;
+  }
   // Returns whether `size` more bytes stay within the share, if `extra` bytes also count as used. A
   // message that exceeds its share fits into an empty budget. One that exceeds the whole budget
   // also passes, so that it is rejected as too large rather than retried.
@@ -52,6 +63,7 @@ class MemoryBudget {
  private:
   const std::uint64_t& limit_;  // refers to EngineOptions::max_memory, which can change
   std::uint64_t used_ = 0;
+  std::uint64_t unexpanded_ = 0;
 };
 
 }  // namespace sluice::agentlib

@@ -56,6 +56,8 @@ struct EngineOptions {
   SipKey secret{};             // random; for numbers that other agents must not guess
   // The program compresses payloads, so the engine asks peers whether they support that.
   bool compresses = false;
+  // The minimum size of a payload that the program compresses, or 0 if it compresses none.
+  std::uint32_t compress_from = 0;
   // Encrypted payloads may be compressed too, although their length then depends on their content.
   bool compresses_encrypted = false;
   // How long a draining agent may take to finish its accepted messages.

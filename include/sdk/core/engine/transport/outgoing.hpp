@@ -24,6 +24,9 @@ struct Outgoing;
 // The originator of a message. It supplies the header fields that the transport does not interpret.
 class MessageSource {
  public:
+  // The Sender prefetches this much of a source, which is about the size of a Call.
+  static constexpr std::size_t kPrefetchedBytes = 832;
+
   // Is called for each fragment as it is sent, after the transport has filled in its own fields.
   virtual void complete_frame(FragmentWriter frame, bool is_repeated, std::uint64_t now_ns) = 0;
   // Writes the Outgoing::option_bytes of header options that precede the first fragment.

@@ -51,8 +51,9 @@ Assembled Reassembler::begin(const Received& in, FragmentView frame, bool has_ro
   const Bytes fragment = in.payload.subspan(sizeof(Frame));
   const std::uint32_t size = frame.message_bytes();
   // A context block does not count, and only the first fragment states whether there is one.
-  if (size > max_payload_bytes() && (in.caller == nullptr || !frame.starts_transfer() ||
-                                     size > max_payload_bytes() + kMaxContextBlockBytes))
+  if (size > memory_.max_payload_bytes() &&
+      (in.caller == nullptr || !frame.starts_transfer() ||
+       size > memory_.max_payload_bytes() + kMaxContextBlockBytes))
     return {nullptr, RefuseReason::kTooLarge};
   const bool may_begin = has_room && partial_.size() < 2 * TransferWindow::kTransfers;
   MessagePtr message = may_begin ? Message::create(size) : nullptr;
@@ -64,7 +65,8 @@ Assembled Reassembler::begin(const Received& in, FragmentView frame, bool has_ro
   const std::optional<ContextOption> context = read_options(in, frame, *message);
   copy_bytes(fragment, message->bytes() + frame.offset());
   if (fragment.size() == size) {
-    if (!context && !is_compressed(in) && size <= max_payload_bytes()) return {std::move(message)};
+    if (!context && !is_compressed(in) && size <= memory_.max_payload_bytes())
+      return {std::move(message)};
     const RefuseReason refused = unpack(message, in, context);
     if (refused == RefuseReason::kNone) return {std::move(message)};
     memory_.release(size);
@@ -95,8 +97,12 @@ Assembled Reassembler::extend(Incoming& incoming, const Received& in, FragmentVi
   if (in.caller != message->caller.get()) note_other_sender(incoming, *in.caller);
   incoming.last_ns = now_ns;
   if (!incoming.have.covers(size)) return {};
+  incoming.unexpanded = {};
   const RefuseReason refused = unpack(message, in, incoming.context, incoming.other_senders);
-  if (refused == RefuseReason::kBusy) return {nullptr, refused};  // The last fragment comes again.
+  if (refused == RefuseReason::kBusy) {  // The last fragment comes again.
+    incoming.unexpanded = memory_.mark_unexpanded(size);
+    return {nullptr, refused};
+  }
   if (refused != RefuseReason::kNone) memory_.release(size);
   MessagePtr whole = std::move(message);
   partial_.erase(partial_.begin() + (&incoming - partial_.data()));
@@ -109,7 +115,7 @@ RefuseReason Reassembler::unpack(
   const std::size_t size = message->size;
   if (context && !context->describes(size)) return RefuseReason::kDamaged;
   const std::size_t payload_bytes = context ? context->payload_bytes.get() : size;
-  if (payload_bytes > max_payload_bytes()) return RefuseReason::kTooLarge;
+  if (payload_bytes > memory_.max_payload_bytes()) return RefuseReason::kTooLarge;
   if (!context) return is_compressed(in) ? decompress(message, size) : RefuseReason::kNone;
   ContextPtr verified =
       read_context_block(Bytes(message->bytes(), size).last(context->block_bytes.get()),
@@ -130,8 +136,8 @@ RefuseReason Reassembler::decompress(MessagePtr& message, std::size_t compressed
   const Bytes compressed(message->bytes(), compressed_bytes);
   const auto size = expanded_size(compressed);
   if (!size) return RefuseReason::kDamaged;
-  if (*size > max_payload_bytes()) return RefuseReason::kTooLarge;
-  MessagePtr plain = memory_.used() + *size <= memory_.limit() ? Message::create(*size) : nullptr;
+  if (*size > memory_.max_payload_bytes()) return RefuseReason::kTooLarge;
+  MessagePtr plain = memory_.may_expand(message->size, *size) ? Message::create(*size) : nullptr;
   if (!plain) return RefuseReason::kBusy;
   if (!expand(compressed, {plain->bytes(), plain->size})) return RefuseReason::kDamaged;
   std::ranges::copy(message->from, plain->from);

@@ -31,6 +31,7 @@ struct Incoming {
   std::optional<ContextOption> context = std::nullopt;  // from the first fragment
   // These have sent fragments under passes other than that of the message's caller.
   std::vector<std::shared_ptr<const PeerIdentity>> other_senders = {};
+  Counted unexpanded = {};  // is set while the complete message waits for room to expand
 };
 
 // The result of adding a fragment. If neither field is set, more fragments are needed.
@@ -136,9 +137,6 @@ class Reassembler {
                       std::span<const std::shared_ptr<const PeerIdentity>> other_senders = {});
   // Like unpack(), for a message that begins with this many compressed bytes.
   RefuseReason decompress(MessagePtr& message, std::size_t compressed_bytes);
-  std::uint64_t max_payload_bytes() const noexcept {
-    return std::min<std::uint64_t>(SLUICE_MAX_MESSAGE_BYTES, memory_.limit());
-  }
 
   MemoryBudget& memory_;
   const std::shared_ptr<const PeerIdentity>& identity_;

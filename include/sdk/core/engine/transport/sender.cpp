@@ -4,9 +4,14 @@
 #include <algorithm>
 #include <utility>
 
+#include "sdk/core/engine/common/prefetch.hpp"
+
 namespace sluice::agentlib {
 
 namespace {
+
+constexpr std::size_t kLongQueue = 64;
+constexpr std::size_t kPrefetchAhead = 4;
 
 bool is_earlier(const Outgoing* one, const Outgoing* other) noexcept {
   return one->precedes(*other);
@@ -70,6 +75,14 @@ void Sender::begin_waiting() {
       !waiting_.empty() &&
       numbers_.may_begin(ready_.size() < TransferWindow::kTransfers ? path_.extra_messages() : 0)) {
     Outgoing& message = *waiting_.pop();
+    // The messages of a long queue have left the cache since they were submitted.
+    if (waiting_.size() > kLongQueue) {
+      prefetch_bytes(waiting_[kPrefetchAhead], sizeof(Outgoing));
+      if (message.source != nullptr)
+        prefetch_bytes(message.source, MessageSource::kPrefetchedBytes);
+      prefetch_bytes(message.payload.bytes().data(),
+                     std::min<std::size_t>(message.payload.size(), Path::kPiece));
+    }
     message.transfer = numbers_.begin();
     message.begun = true;
     queue(message);
