@@ -76,6 +76,7 @@ struct Gateway {
   std::vector<std::string> origins;
   std::vector<std::string> metadata_headers;  // The names may be in any case.
   bool behind_proxy = false;
+  bool require_pongs = false;
   bool insecure = false;
   std::string router = "/run/sluice/local/gateway";
   std::optional<Endpoint> metrics_listen = Endpoint{listen.address, 9466};

@@ -230,6 +230,13 @@ inline constexpr std::tuple kGatewayKeys{
         {.help =
              "All clients connect through a proxy that terminates TLS and sets X-Forwarded-For.",
          .details = "The certificate is then optional, and url is required."}},
+    Key{"require-pongs",
+        &Gateway::require_pongs,
+        {.help =
+             "Treat a client that answers no WebSocket ping as absent, even if TCP still works.",
+         .change = Change::kLive,
+         .details = "Behind a proxy, only this reveals a lost network. Leave it off if Node.js "
+                    "clients block their event loop for seconds, or they can miss records."}},
     Key{"insecure",
         &Gateway::insecure,
         {.help =

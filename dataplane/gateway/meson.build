@@ -30,9 +30,9 @@ gateway_lib = static_library('sluice-gateway',
   'http/context_headers.cpp',
   'http/admission.cpp', 'http/connection.cpp', 'http/failures.cpp', 'http/head.cpp', 'http/metrics.cpp',
   'http/job_result.cpp', 'http/jobs.cpp', 'http/reply_body.cpp', 'http/response.cpp', 'http/routes.cpp',
-  'websocket/frame_socket.cpp', 'websocket/frames.cpp', 'websocket/frames_asking.cpp', 'websocket/frames_life.cpp',
-  'websocket/frames_backlog.cpp', 'websocket/frames_serving.cpp', 'websocket/handover.cpp',
-  'websocket/offer_set.cpp',
+  'websocket/backlog.cpp', 'websocket/delivery.cpp', 'websocket/frame_channel.cpp', 'websocket/frame_format.cpp',
+  'websocket/frame_socket.cpp', 'websocket/frames.cpp', 'websocket/frames_life.cpp', 'websocket/handover.cpp',
+  'websocket/incoming_calls.cpp', 'websocket/offer_set.cpp', 'websocket/outgoing_calls.cpp',
   dependencies: gateway_deps, link_whole: [gateway_json_lib, gateway_routes_lib, gateway_sign_in_lib],
   override_options: grouped)
 

@@ -362,8 +362,9 @@ bool Loop::accept(int listener) {
       ::SSL_set_accept_state(client->ssl.get());
     }
     if (!watch(EPOLL_CTL_ADD, fd, client->events)) continue;
-    client->connection = std::make_unique<Connection>(state_, ip_of(peer), is_for_metrics,
-                                                      [this, &woken = *client] { wake(woken); });
+    client->connection = std::make_unique<Connection>(
+        state_, ip_of(peer), is_for_metrics, [this, &woken = *client] { wake(woken); },
+        [this, fd] { return !state_.settings.require_pongs && is_peer_acknowledging(fd); });
     clients_.resize(std::max<std::size_t>(clients_.size(), fd + 1U));
     clients_[fd] = std::move(client);
   }

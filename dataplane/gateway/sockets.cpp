@@ -97,6 +97,14 @@ void set_reset_at_close(int socket, bool resets) noexcept {
   ::setsockopt(socket, SOL_SOCKET, SO_LINGER, &option, sizeof option);
 }
 
+bool is_peer_acknowledging(int socket) noexcept {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  // An acknowledgement resets both counts. The answer to one window probe may be on its way.
+  return ::getsockopt(socket, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+         info.tcpi_retransmits == 0 && info.tcpi_probes <= 1;
+}
+
 void answer_plain_http(int socket) noexcept {
   constexpr std::string_view kResponse =
       "HTTP/1.1 400 Bad Request\r\nContent-Type: application/problem+json\r\n"

@@ -27,6 +27,9 @@ Result<UniqueFd> listen_at(const Endpoint& endpoint, std::string_view key);
 void ignore_new_clients(int listener) noexcept;
 // Sets whether closing the socket, also by exiting, resets the TCP connection.
 void set_reset_at_close(int socket, bool resets) noexcept;
+// Returns false while TCP waits in vain for the peer's host. A host also acknowledges for a program
+// that is blocked, or whose receive buffer is full.
+bool is_peer_acknowledging(int socket) noexcept;
 // Call this after an OpenSSL error. If the client has sent plaintext HTTP to the TLS port, it gets
 // a plaintext 400 response.
 void answer_plain_http(int socket) noexcept;

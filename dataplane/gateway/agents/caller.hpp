@@ -81,6 +81,7 @@ struct Ask {
   // The call is idempotent, so it may be sent again even if it may have run.
   bool repeatable = false;
   bool eager = false;    // Sets SLUICE_EAGER.
+  bool reroute = false;  // Sets CallOptions::reroutes_eager.
   bool joined = false;   // The reply arrives as one part, even if it was streamed.
   bool more = false;     // The payload is the first part, and CallHandle::write() adds the others.
   bool borrows = false;  // The payload outlives the CallHandle, and is not copied.

@@ -52,6 +52,7 @@ std::expected<agentlib::CallOptions, Failure> ClientAgent::options_of(const Ask&
   if (ask.more) options.flags |= SLUICE_MORE;
   if (ask.repeatable) options.flags |= SLUICE_REPEATABLE;
   if (ask.eager) options.flags |= SLUICE_EAGER;
+  options.reroutes_eager = ask.reroute;
   // The routers keep few records, which are for operators.
   if (ask.traces_route && !limits_calls()) options.flags |= SLUICE_TRACE;
   if (ask.timeout_ms != 0) options.deadline_ns = now_ns() + ask.timeout_ms * kNsPerMs;

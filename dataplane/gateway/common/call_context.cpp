@@ -38,7 +38,7 @@ std::expected<CheckedContext, Failure> checked_context(const GivenContext& given
   const Status ok = agentlib::set_context(
       options, {.metadata = given.metadata, .for_user = given.user}, *std::move(defaults));
   if (!ok) return invalid_context(ok.error().message());
-  CheckedContext context{options.context, options.flags, omits_user};
+  CheckedContext context{options.context, options.flags, omits_user, !pass.act_for.empty()};
   if (!agentlib::has_explicit_context(options)) return context;
   if (!context.user().empty() && !agent::may_act_for(pass, context.user()))
     return std::unexpected(denial_of_user(pass, *context.values->user));

@@ -30,6 +30,7 @@ struct CheckedContext {
   agentlib::ContextPtr values = nullptr;
   std::uint32_t flags = 0;  // SLUICE_METADATA and SLUICE_FOR_USER mark the explicit values.
   bool omits_user = false;  // The service's pass does not cover the inherited user.
+  bool has_claim = false;   // It covers the users of some service.
 
   bool is_empty() const noexcept { return values == nullptr; }
   // Returns SERVICE/NAME, or an empty text.

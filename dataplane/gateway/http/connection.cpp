@@ -22,11 +22,12 @@ void empty_out(std::string& buffer) {
 }  // namespace
 
 Connection::Connection(ServerState& server, const IpAddress& from, bool is_for_metrics,
-                       std::function<void()> wake)
+                       std::function<void()> wake, std::function<bool()> is_host_responsive)
     : server_(server),
       from_(from),
       is_for_metrics_(is_for_metrics),
       wake_(std::move(wake)),
+      is_host_responsive_(std::move(is_host_responsive)),
       timer_(server.pool.clock(), [this] { on_timeout(); }),
       reader_timer_(server.pool.clock(), [this] { drop(Refusal::kSlowReader); }),
       long_call_timer_(server.pool.clock(), [this] { log_running_call(); }),
@@ -328,8 +329,9 @@ void Connection::upgrade() {
     return fail(*wrong);
   if (server_.pool.is_draining()) return refuse(Refusal::kClosing, "this gateway is stopping");
   if (!check_connection_limit()) return;
-  auto websocket = std::make_unique<FrameSocket>(
-      server_.services, static_cast<WebSocketTransport&>(*this), client_address());
+  auto websocket =
+      std::make_unique<FrameSocket>(server_.services, static_cast<WebSocketTransport&>(*this),
+                                    client_address(), is_host_responsive_);
   if (!websocket->accept(server_.codec, request_, output_)) return close();
   release();
   output_memory_.reset();

@@ -30,9 +30,9 @@ class Connection final : private Exchange,
                          private WebSocketTransport {
  public:
   // With `is_for_metrics`, it serves only /metrics and /healthz. `wake` must not call any function
-  // of the connection.
+  // of the connection. `is_host_responsive` implements that function of FrameSink.
   Connection(ServerState& server, const IpAddress& from, bool is_for_metrics,
-             std::function<void()> wake);
+             std::function<void()> wake, std::function<bool()> is_host_responsive);
   virtual ~Connection();
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
@@ -203,6 +203,7 @@ class Connection final : private Exchange,
   const IpAddress from_;
   const bool is_for_metrics_;
   std::function<void()> wake_;
+  std::function<bool()> is_host_responsive_;
   State state_ = State::kHead;
   Timer timer_;            // This timer runs on_timeout().
   Timer reader_timer_;     // This timer drops a client that does not read its output.

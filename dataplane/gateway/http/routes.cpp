@@ -161,6 +161,7 @@ bool read_seconds(const HttpRequest& request, std::string_view name, std::uint32
 
 void read_route_options(const HttpRequest& request, Ask& ask) {
   ask.eager = request.parameter("eager") == "1";
+  ask.reroute = request.parameter("reroute") == "1";
   ask.traces_route = request.parameter("trace") == "1";
   const auto text = request.parameter("priority");
   std::uint8_t priority = 0;

@@ -16,8 +16,12 @@ std::optional<Failure> FrameSocket::check(const HttpRequest& request, bool is_pl
   return refused(Refusal::kInvalid, "/connect is a WebSocket with the subprotocol sluice.1");
 }
 
-FrameSocket::FrameSocket(Services& services, WebSocketTransport& transport, const IpAddress& from)
-    : counters_(services.pool.counters()), transport_(transport), client_(services, *this, from) {}
+FrameSocket::FrameSocket(Services& services, WebSocketTransport& transport, const IpAddress& from,
+                         std::function<bool()> is_host_responsive)
+    : counters_(services.pool.counters()),
+      transport_(transport),
+      is_host_responsive_(std::move(is_host_responsive)),
+      client_(services, *this, from) {}
 
 bool FrameSocket::accept(Codec& codec, const HttpRequest& request, std::string& output) {
   const auto value = [&](std::string_view name) { return request.header(name).value_or(""); };
@@ -35,7 +39,7 @@ bool FrameSocket::accept(Codec& codec, const HttpRequest& request, std::string& 
     counters_.count(Refusal::kBadHttp);
     return false;
   }
-  socket_->set_limit(FrameClient::kMostHelloBytes);
+  socket_->set_limit(kMaxHelloBytes);
   return true;
 }
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -40,7 +41,8 @@ class FrameSocket final : private WebSocket::Sink, private FrameSink {
   // HTTP/1.1 and has no body.
   static std::optional<Failure> check(const HttpRequest& request, bool is_plain);
 
-  FrameSocket(Services& services, WebSocketTransport& transport, const IpAddress& from);
+  FrameSocket(Services& services, WebSocketTransport& transport, const IpAddress& from,
+              std::function<bool()> is_host_responsive);
   virtual ~FrameSocket() = default;
   FrameSocket(const FrameSocket&) = delete;
   FrameSocket& operator=(const FrameSocket&) = delete;
@@ -61,12 +63,14 @@ class FrameSocket final : private WebSocket::Sink, private FrameSink {
   // These functions implement FrameSink.
   void send(std::string_view head, std::string_view payload) override;
   void ping() override;
+  bool is_host_responsive() const override { return is_host_responsive_(); }
   void close(CloseCode code) override;
   bool has_room() const override { return transport_.has_room(); }
   void admit(const std::shared_ptr<Account>& account, std::size_t most_bytes) override;
 
   GatewayCounters& counters_;
   WebSocketTransport& transport_;
+  std::function<bool()> is_host_responsive_;
   std::unique_ptr<WebSocket> socket_;
   FrameClient client_;
 };

@@ -26,42 +26,41 @@ std::string stand_in_instance(const std::string& name) {
 
 FrameClient::FrameClient(Services& services, FrameSink& sink, const IpAddress& from)
     : pool_(services.pool),
-      call_log_(services.calls),
       sink_(sink),
       from_(from),
       authentication_(services, *this),
+      channel_(pool_, sink_, authentication_),
       offers_(services, authentication_, from_,
               [this](std::uint32_t call, const std::optional<Failure>& refusal) {
-                refusal ? refuse(call, *refusal) : send_ready(call);
+                refusal ? channel_.refuse(call, *refusal) : send_ready(call);
               }),
       handover_(pool_.clock(), [this] { authentication_.agent().touch(); }),
       presence_(pool_.clock(), {.send_ping = [this] { sink_.ping(); },
+                                .is_host_responsive = [this] { return sink_.is_host_responsive(); },
                                 .on_change =
                                     [this](bool is_absent) {
-                                      if (is_open())
+                                      if (channel_.is_open())
                                         authentication_.agent().engine().set_absent(is_absent);
                                     }}),
       settlement_(pool_.clock(), [this] { authentication_.agent().touch(); }),
+      backlog_(pool_.clock(), authentication_, channel_),
       alive_timer_(pool_.clock(), [this] { keep_alive(); }),
-      long_call_timer_(pool_.clock(), [this] { log_running_calls(); }),
-      stall_timer_(pool_.clock(), [this] { stall(); }),
+      outgoing_(services, authentication_, from_, channel_, input_, handover_, settlement_),
+      incoming_(pool_, authentication_, channel_, input_, handover_, backlog_),
       stop_timer_(pool_.clock(), [this] { stop_waiting(); }),
-      renewal_timer_(pool_.clock(), [this] { refuse(std::exchange(renewal_, 0), no_router()); }),
+      renewal_timer_(pool_.clock(),
+                     [this] { channel_.refuse(std::exchange(renewal_, 0), no_router()); }),
       ask_timer_(pool_.clock(), [this] { ask_for_pass({}); }) {}
 
 FrameClient::~FrameClient() {
-  while (!asked_.empty())
-    forget(asked_.begin()->first);
-  for (auto& [call, served] : served_)
-    give_up(served, true, "the other agent's connection closed before it answered");
-  for (const agentlib::MessagePtr& message : held_)
-    give_up(served_of(*message), false, "the other agent has disconnected");
+  outgoing_.cancel_all();
+  incoming_.give_up_all();
   if (has_moved_ && !offers_.is_pending()) authentication_.agent().await_successor();
 }
 
 // ---- Hello and pass.
 
-void FrameClient::take_hello(const ClientFrame& frame) {
+void FrameClient::handle_hello(const ClientFrame& frame) {
   constexpr std::uint32_t kUsualParallel = 1000;
   const Json name = frame.json["instance"];
   const auto pass = frame.json["pass"].text();
@@ -79,11 +78,10 @@ void FrameClient::take_hello(const ClientFrame& frame) {
     return on_end(refused(Refusal::kClosing, "this gateway is out of service, or was so recently"));
   }
   parallel_ = *parallel == 0 ? kUsualParallel : static_cast<std::uint32_t>(*parallel);
-  supports_revision_ = frame.json["revision"].number().value_or(0) >= kRevision;
-  confirms_cancel_ = frame.json["confirms_cancel"].is_true();
+  incoming_.set_confirms_cancel(frame.json["confirms_cancel"].is_true());
   is_stand_in_ = frame.json["stands_in_for"].is_text();
   first_backlog_ = frame.json["backlog"].number().value_or(0);
-  state_ = State::kAuthenticating;
+  channel_.begin_authentication(frame.json["revision"].number().value_or(0) >= kRevision);
   authentication_.present(*pass, "/connect",
                           {.from = from_,
                            .own_agent = this,
@@ -109,26 +107,22 @@ void FrameClient::on_access_changed() {
     failure.delivered = SLUICE_MAYBE_DELIVERED;
     return close(failure, CloseCode::kGoingAway);
   }
-  for (auto next = asked_.begin(); next != asked_.end();) {
-    const auto& [number, asked] = *next++;
-    if (auto denial = authentication_.denial_of(AccessTarget{asked.to}))
-      abandon(number, *std::move(denial));
-  }
+  outgoing_.abandon_denied();
   authentication_.agent().touch();  // on_turn() closes the connection after an expiry
 }
 
 void FrameClient::on_admitted() {
-  state_ = State::kOpen;
-  memory_.emplace(authentication_.account());
-  held_memory_.emplace(authentication_.account());
+  channel_.open();
+  input_.open_account(authentication_.account());
+  incoming_.open_account(authentication_.account());
   authentication_.agent().set_parallel(parallel_);
-  set_backlog(first_backlog_);
-  authentication_.agent().engine().options().warns = supports_revision_;
-  authentication_.agent().engine().options().holds_cancelled_slots = confirms_cancel_;
+  backlog_.set_size(first_backlog_);
+  authentication_.agent().engine().options().warns = channel_.supports_revision();
+  authentication_.agent().engine().options().holds_cancelled_slots = incoming_.confirms_cancel();
   admit();
   heard_ns_ = pool_.clock().now_ns();
   on_input();
-  send_ready(last_client_call_);
+  send_ready(channel_.last_client_call());
   keep_alive();
 }
 
@@ -138,7 +132,7 @@ void FrameClient::admit() {
               kFrameHeaderBytes + UINT16_MAX + (std::size_t{pool_.limits().message_mb} << 20));
   const std::uint64_t epoch_ns = pool_.clock().epoch_ns();
   const Token* token = authentication_.token();
-  if (!supports_revision_) return;
+  if (!channel_.supports_revision()) return;
   // The warnings of a pass that lasts only seconds begin too late to get another.
   constexpr std::uint32_t kLeastS = 5;
   const std::uint32_t issued_s = token != nullptr
@@ -152,14 +146,14 @@ void FrameClient::admit() {
   ask_timer_.after(std::max(due_ns, epoch_ns + kNsPerSecond / 2) - epoch_ns);
 }
 
-void FrameClient::take_renewal(const ClientFrame& frame) {
+void FrameClient::handle_renewal(const ClientFrame& frame) {
   if (renewal_ != 0)
-    return close_for_violation(
+    return channel_.close_for_violation(
         "wait for the answer to the previous hello before renewing the pass again");
   const auto pass = frame.json["pass"].text();
   if (!pass)
-    return refuse(frame.call,
-                  refused(Refusal::kNoPass, "the hello frame has no pass (credential)"));
+    return channel_.refuse(frame.call,
+                           refused(Refusal::kNoPass, "the hello frame has no pass (credential)"));
   renewal_ = frame.call;
   renewal_timer_.after(kRenewalNs);
   authentication_.renew(*pass, "/connect", from_);
@@ -168,13 +162,13 @@ void FrameClient::take_renewal(const ClientFrame& frame) {
 // The router's answer counts also if the client has been told that none has come.
 void FrameClient::on_renewed(const std::optional<Failure>& refusal) {
   renewal_timer_.stop();
-  if (!refusal && memory_ && held_memory_) {
-    memory_->move_to(authentication_.account());
-    held_memory_->move_to(authentication_.account());
+  if (!refusal && input_.has_account()) {
+    input_.move_to(authentication_.account());
+    incoming_.move_to(authentication_.account());
     admit();
   }
   if (const std::uint32_t call = std::exchange(renewal_, 0); call != 0)
-    refusal ? refuse(call, *refusal) : send_ready(call);
+    refusal ? channel_.refuse(call, *refusal) : send_ready(call);
   authentication_.agent().touch();  // the old token may have expired meanwhile
 }
 
@@ -184,14 +178,14 @@ void FrameClient::ask_for_pass(std::string_view warning) {
   auto json = JsonWriter::object();
   json.member("renew", true);
   if (!warning.empty()) json.member("warning", warning);
-  send(Kind::kAlive, 0, json.take());
+  channel_.send(Kind::kAlive, 0, json.take());
   const std::uint64_t end_ns = expires_s() * kNsPerSecond;
   const std::uint64_t left_ns = end_ns - std::min(end_ns, pool_.clock().epoch_ns());
   ask_timer_.after(std::max(std::min(ask_pause_ns_, left_ns / 2), kNsPerSecond));
   ask_pause_ns_ = std::min(2 * ask_pause_ns_, kLongestPauseNs);
 }
 
-void FrameClient::take_warning(const agentlib::Event& event) {
+void FrameClient::handle_warning(const agentlib::Event& event) {
   const std::string text = detail_of({.detail = event.failure.text});
   if (text.empty()) return;
   if (event.failure.reason == SLUICE_DENIED) {
@@ -207,21 +201,17 @@ void FrameClient::take_warning(const agentlib::Event& event) {
   };
   add_increase("dropped", agentlib::Counter::kDroppedFull, told_dropped_);
   add_increase("subscription_gaps", agentlib::Counter::kSubscriptionGaps, told_gaps_);
-  send(Kind::kAlive, 0, json.take());
+  channel_.send(Kind::kAlive, 0, json.take());
 }
 
 // ---- Signs of life, and the end.
 
-void FrameClient::take_signal(const ClientFrame& frame) {
-  if (!is_open() || !supports_revision_) return;
-  if (frame.json["pong"].is_true() && pacer_.take_pong(pool_.clock().now_ns(), !held_.empty())) {
-    stall_timer_.stop();
-    authentication_.agent().engine().set_stalled(false);
-    authentication_.agent().touch();
-  }
+void FrameClient::handle_signal(const ClientFrame& frame) {
+  if (!channel_.is_open() || !channel_.supports_revision()) return;
+  if (frame.json["pong"].is_true()) incoming_.handle_pong();
   if (const auto backlog = frame.json["backlog"].number()) {
-    keeps_backlog_ = true;
-    set_backlog(*backlog);
+    backlog_.enable();
+    backlog_.set_size(*backlog);
   }
   if (has_moved_ && frame.json["hand_over"].is_true()) {
     if (pool_.is_out_of_service()) handover_.hurry(pool_.limits().drain_s * kNsPerSecond);
@@ -232,7 +222,7 @@ void FrameClient::take_signal(const ClientFrame& frame) {
   authentication_.agent().session().remember_offers();
   if (pool_.is_out_of_service())
     authentication_.agent().session().announce_move(pool_.clock().now_ns());
-  if (!keeps_backlog_) warn_of_gap();  // An older client does not know that itself.
+  if (!backlog_.is_enabled()) warn_of_gap();  // An older client does not know that itself.
   offers_.withdraw_all();
 }
 
@@ -242,23 +232,23 @@ void FrameClient::on_end(const Failure& failure) {
 
 void FrameClient::keep_alive() {
   const std::uint64_t now = pool_.clock().now_ns();
-  if (is_closed()) return;
+  if (channel_.is_closed()) return;
   if (now >= heard_ns_ + kSilentNs) {
     return close(refused(Refusal::kSilent, "no frame was received from this client for 30 s"),
                  CloseCode::kPolicy);
   }
-  if (now >= sent_ns_ + kAliveNs) send(Kind::kAlive, 0);
-  alive_timer_.at(std::min(sent_ns_ + kAliveNs, heard_ns_ + kSilentNs));
+  if (now >= channel_.sent_ns() + kAliveNs) channel_.send(Kind::kAlive, 0);
+  alive_timer_.at(std::min(channel_.sent_ns() + kAliveNs, heard_ns_ + kSilentNs));
 }
 
 void FrameClient::drain() {
-  if (!is_open())
+  if (!channel_.is_open())
     return close(refused(Refusal::kClosing, "this gateway is stopping"), CloseCode::kGoingAway);
   const std::uint64_t ns = pool_.limits().drain_s * kNsPerSecond;
   // A client that always has a call open would otherwise be cut off in the middle of some.
   calls_until_ns_ = pool_.clock().now_ns() + ns / 2;
-  if (!supports_revision_) return authentication_.agent().drain(ns);
-  send(Kind::kAlive, 0, R"({"stopping":true})");
+  if (!channel_.supports_revision()) return authentication_.agent().drain(ns);
+  channel_.send(Kind::kAlive, 0, R"({"stopping":true})");
   stop_timer_.after(std::min(kMovingNs, ns / 2));
   handover_.limit(ns);
   authentication_.agent().touch();
@@ -267,11 +257,11 @@ void FrameClient::drain() {
 // A client of release 0.4.0 knows only `stopping`. It would leave even its only gateway, so it is
 // not told of a router that may just be restarting.
 void FrameClient::service_changed() {
-  if (!is_open() || !supports_revision_ || calls_until_ns_ != kNever) return;
-  send(Kind::kAlive, 0,
-       pool_.may_be_restarting()   ? R"({"out_of_service":true})"
-       : pool_.is_out_of_service() ? R"({"stopping":true,"out_of_service":true})"
-                                   : R"({"out_of_service":false})");
+  if (!channel_.is_open() || !channel_.supports_revision() || calls_until_ns_ != kNever) return;
+  channel_.send(Kind::kAlive, 0,
+                pool_.may_be_restarting()   ? R"({"out_of_service":true})"
+                : pool_.is_out_of_service() ? R"({"stopping":true,"out_of_service":true})"
+                                            : R"({"out_of_service":false})");
 }
 
 // A client that has moved ends the connection by itself, and until then gets messages to its name.
@@ -289,20 +279,20 @@ void FrameClient::warn_of_gap() {
       "records may have been lost: this agent leaves its gateway without handing its "
       "subscriptions over";
   if (authentication_.agent().session().selectors().wants_any())
-    send(Kind::kAlive, 0, JsonWriter::object().member("warning", kText).take());
+    channel_.send(Kind::kAlive, 0, JsonWriter::object().member("warning", kText).take());
 }
 
 void FrameClient::advance_handover() {
-  const bool has_calls = !asked_.empty() || !served_by_request_.empty() || offers_.is_pending();
+  const bool has_calls = !outgoing_.empty() || incoming_.has_requests() || offers_.is_pending();
   if (!handover_.advance(authentication_.agent(), has_calls)) return;
-  if (handover_.state() == ClientHandover::State::kReleasing) release_backlog();
+  if (handover_.state() == ClientHandover::State::kReleasing) incoming_.release_backlog();
   if (handover_.state() == ClientHandover::State::kDone)
-    send(Kind::kAlive, 0, R"({"handed_over":true})");
+    channel_.send(Kind::kAlive, 0, R"({"handed_over":true})");
   authentication_.agent().touch();
 }
 
 void FrameClient::on_room() {
-  if (!is_open()) return;
+  if (!channel_.is_open()) return;
   // A client that is behind is not read, so its frames may have waited.
   heard_ns_ = pool_.clock().now_ns();
   on_input();
@@ -310,31 +300,27 @@ void FrameClient::on_room() {
 }
 
 void FrameClient::on_turn() {
-  if (!held_.empty()) release_held();
-  if (starts_.count != 0) send_starts();
-  if (offers_.is_pending()) offers_.advance(served_.size(), has_moved_);
-  if (!awaiting_room_.empty() && sink_.has_room()) {
-    for (const std::uint32_t call : std::exchange(awaiting_room_, {}))
-      download(call);
-  }
-  if (keeps_backlog_) copy_backlog();
-  if (is_open() && supports_revision_) {
+  if (!incoming_.held().empty()) incoming_.release_held();
+  channel_.flush_starts();
+  if (offers_.is_pending()) offers_.advance(incoming_.size(), has_moved_);
+  incoming_.resume_downloads();
+  if (backlog_.is_enabled()) backlog_.copy_waiting(incoming_.held());
+  if (channel_.is_open() && channel_.supports_revision()) {
     const agentlib::Counters& tally = authentication_.agent().engine().tally();
     presence_.set_arrivals(tally[agentlib::Counter::kReceived] +
                            tally[agentlib::Counter::kRefusedStalled]);
     report_settled();
   }
   if (const Failure* access_error = authentication_.access_error();
-      access_error != nullptr && asked_.empty() && renewal_ == 0)
+      access_error != nullptr && outgoing_.empty() && renewal_ == 0)
     return close(*access_error, CloseCode::kGoingAway);
   if (handover_.has_begun()) return advance_handover();
   if (calls_until_ns_ == kNever || (has_moved_ && pool_.clock().now_ns() < calls_until_ns_)) return;
   // A client that has drained its own agent may still have records to flush.
   if (stop_timer_.due_ns != kNever) return;
-  if (!is_closed() && asked_.empty() && served_.empty() &&
+  if (!channel_.is_closed() && outgoing_.empty() && incoming_.empty() &&
       authentication_.agent().engine().is_drained()) {
-    on_closed();
-    sink_.close(CloseCode::kGoingAway);
+    channel_.close_quietly(CloseCode::kGoingAway);
   }
 }
 

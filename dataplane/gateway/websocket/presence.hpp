@@ -1,6 +1,7 @@
 // Decides whether a WebSocket client is still there, so that the gateway does not confirm messages
-// for one that is suspended or has lost its network. It uses WebSocket pings, which a client's
-// library answers even while the application is busy. Use it from one thread only.
+// for one that is suspended or has lost its network. It uses WebSocket pings. A program with one
+// thread answers none while it computes, so a client is absent only if its host is silent too. Use
+// it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +16,7 @@ class ClientPresence {
  public:
   struct Actions {
     std::function<void()> send_ping;
+    std::function<bool()> is_host_responsive;
     std::function<void(bool is_absent)> on_change;
   };
 
@@ -29,6 +31,7 @@ class ClientPresence {
   // Call this with the number of messages that the client's agent has accepted or refused so far.
   void set_arrivals(std::uint64_t count) {
     if (std::exchange(arrivals_, count) == count) return;
+    if (state_ >= State::kOverdue && actions_.is_host_responsive()) handle_input();
     if (state_ == State::kPresent) {
       state_ = State::kAwaited;
       timer_.after(kQuietNs);
@@ -56,6 +59,8 @@ class ClientPresence {
       state_ = State::kPinged;
       timer_.after(kPingTimeoutNs);
       actions_.send_ping();
+    } else if (actions_.is_host_responsive()) {
+      handle_input();
     } else {
       state_ = state_ == State::kPinged ? State::kAbsent : State::kOverdue;
       actions_.on_change(true);

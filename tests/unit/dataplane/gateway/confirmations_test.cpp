@@ -141,6 +141,27 @@ TEST_F(GatewayConfirmations, ABlockedProgramWhoseLibraryAnswersGetsItsMessages) 
   }
 }
 
+TEST_F(GatewayConfirmations, AProgramWhoseOnlyThreadIsBlockedGetsItsRecords) {
+  receiver_->answers_pings = false;
+  receiver_->has_responsive_host = true;
+  wait(16'000);
+  for (int second = 0; second < 12; ++second) {
+    sender_.say(kCall, number_ += 2, R"({"mode":"publish"})", R"({"a":1})");
+    wait(1000);
+    EXPECT_THAT(sender_.next().payload, HasSubstr(R"("agents":[")")) << second;
+  }
+}
+
+TEST_F(GatewayConfirmations, SendsContinueWhenTheHostOfABlockedProgramReturns) {
+  lose_network();
+  send("a/b/c/7");
+  wait(2000);
+  EXPECT_TRUE(sender_.got.empty());
+  receiver_->has_responsive_host = true;
+  wait(5000);
+  EXPECT_EQ(pop_answers(kPart), 1);
+}
+
 TEST_F(GatewayConfirmations, AClientOfTheFirstRevisionGetsNoWebSocketPing) {
   Client old(world_);
   old.hello(pass_of(3), R"(,"instance":"9")");

@@ -249,7 +249,11 @@ TEST_F(Metadata, AClientIsWarnedOnceOfAnOmittedUser) {
     return client.signals.contains("--act-for");
   };
   EXPECT_FALSE(warns(*connect(desk_), ""));
+  EXPECT_TRUE(warns(*connect(pass("a/b/desk", 3, {"a/b/staff"})), ""));
   const auto service = connect(plain_);
+  EXPECT_FALSE(warns(*service, "")) << "Nobody has used --act-for towards this service.";
+  service->say(Kind::kOffer, number_ += 2, R"({"capabilities":["web/desk"]})");
+  post("/any/web/desk", "x", "Sluice-For-User: a/b/people/bob\r\n", desk_);
   EXPECT_FALSE(warns(*service, R"(,"for_user":"")"));
   EXPECT_TRUE(warns(*service, ""));
   EXPECT_FALSE(warns(*service, ""));

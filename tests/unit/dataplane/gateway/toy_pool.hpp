@@ -256,6 +256,7 @@ class Client final : public FrameSink {
     ++pings;
     if (answers_pings) pong_.after(0);
   }
+  bool is_host_responsive() const override { return has_responsive_host; }
   void close(CloseCode code) override { closed = code; }
   bool has_room() const override { return room; }
   void admit(const std::shared_ptr<Account>&, std::size_t) override {}
@@ -267,6 +268,7 @@ class Client final : public FrameSink {
   bool room = true;
   int pings = 0;
   bool answers_pings = true;
+  bool has_responsive_host = false;
   bool sends_well = true;  // the gateway has sent only frames, and none after closing
 
  private:

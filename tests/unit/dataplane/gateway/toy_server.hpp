@@ -84,8 +84,8 @@ class Server {
 
   Peer& accept(bool is_for_metrics = false) {
     Peer& peer = peers.emplace_back();
-    peer.connection = std::make_unique<Connection>(state, IpAddress(), is_for_metrics,
-                                                   [this, &peer] { wake(peer); });
+    peer.connection = std::make_unique<Connection>(
+        state, IpAddress(), is_for_metrics, [this, &peer] { wake(peer); }, [] { return false; });
     return peer;
   }
   // The agent sends a frame.

@@ -1,11 +1,12 @@
-// The calls of a client.
+#include "dataplane/gateway/websocket/outgoing_calls.hpp"
+
 #include <algorithm>
 #include <limits>
 #include <type_traits>
 #include <utility>
 
 #include "dataplane/gateway/agents/agent.hpp"
-#include "dataplane/gateway/websocket/frames.hpp"
+#include "dataplane/gateway/websocket/incoming_calls.hpp"
 #include "sluice/agent/conversation.hpp"
 
 namespace sluice::gateway {
@@ -40,6 +41,8 @@ std::optional<Ask> ask_in(const ClientFrame& frame, std::string& to) {
       ask.repeatable = value.is_true();
     } else if (name == "eager") {
       ask.eager = value.is_true();
+    } else if (name == "reroute") {
+      ask.reroute = value.is_true();
     } else if (name == "final") {
       ask.is_final = value.is_true();
     } else if (name == "trace") {
@@ -81,7 +84,7 @@ std::expected<GivenContext, Failure> context_in_frame(const ClientFrame& frame, 
   return given;
 }
 
-void note(CallRecord& record, Mode mode, const std::expected<Part, Failure>& part) {
+void record_part(CallRecord& record, Mode mode, const std::expected<Part, Failure>& part) {
   if (!part) return record.end(part.error());
   record.out_bytes += part->data.size();
   if (record.member.empty() && part->from != Id{} && !record.to.starts_with('*'))
@@ -90,33 +93,49 @@ void note(CallRecord& record, Mode mode, const std::expected<Part, Failure>& par
     record.end("ok", mode == Mode::kPost ? SLUICE_MAYBE_DELIVERED : SLUICE_DELIVERED);
 }
 
-}  // namespace
-
-std::optional<Failure> FrameClient::follow_parent(const ClientFrame& frame, Ask& ask) const {
-  const auto number = number_up_to(frame.json["parent"], last_gateway_call_);
+// Applies the incoming call in the frame's field `parent`, if any. Its priority and trace context
+// are defaults for `ask`, and it becomes `ask.parent` only if it wants a reply. Fails if the
+// field is invalid, or if the parent has ended and `ask` is a request.
+std::optional<Failure> follow_parent(const ClientFrame& frame, const IncomingCalls& parents,
+                                     Ask& ask) {
+  const auto number = number_up_to(frame.json["parent"], parents.last_call());
   if (!number || *number % 2 != 0)
     return refused(Refusal::kInvalid, "'parent' must be the id of a call to this client");
   if (*number == 0) return std::nullopt;
-  const auto parent = served_.find(static_cast<std::uint32_t>(*number));
-  if (parent == served_.end()) {
+  const Delivery* parent = parents.find(static_cast<std::uint32_t>(*number));
+  if (parent == nullptr) {
     if (ask.mode != Mode::kRequest) return std::nullopt;
     return Failure{.reason = SLUICE_CANCELLED,
                    .detail = "the parent request of this call is no longer active"};
   }
-  if (!frame.json["priority"].is_number()) ask.priority = parent->second.priority;
-  if (!ask.context) ask.context = parent->second.context;
-  if (parent->second.wants_reply) ask.parent = parent->second.request;
+  if (!frame.json["priority"].is_number()) ask.priority = parent->priority;
+  if (!ask.context) ask.context = parent->context;
+  if (parent->wants_reply) ask.parent = parent->request;
   return std::nullopt;
 }
 
-// Null if the call gets neither a line in the log nor a span.
-std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, const Ask& ask,
-                                                   const CallTrace& trace,
-                                                   std::string_view for_user) const {
+}  // namespace
+
+OutgoingCalls::OutgoingCalls(Services& services, Authentication& authentication,
+                             const IpAddress& from, FrameChannel& channel, ClientInput& input,
+                             const ClientHandover& handover, BatchSettlement& settlement)
+    : clock_(services.pool.clock()),
+      call_log_(services.calls),
+      authentication_(authentication),
+      from_(from),
+      channel_(channel),
+      input_(input),
+      handover_(handover),
+      settlement_(settlement),
+      long_call_timer_(clock_, [this] { log_running_calls(); }) {}
+
+std::unique_ptr<CallRecord> OutgoingCalls::record_of(const ClientFrame& frame, const Ask& ask,
+                                                     const CallTrace& trace,
+                                                     std::string_view for_user) const {
   const bool has_user = authentication_.is_user() || !for_user.empty();
   if (!call_log_.needs_record(has_user, trace)) return nullptr;
   return std::make_unique<CallRecord>(CallRecord{
-      .began_ns = pool_.clock().now_ns(),
+      .began_ns = clock_.now_ns(),
       .from = from_,
       .to = is_pubsub(ask.mode) ? frame.json["mode"].text().value_or("") : for_record(ask.to),
       .for_user = for_record(for_user),
@@ -124,32 +143,28 @@ std::unique_ptr<CallRecord> FrameClient::record_of(const ClientFrame& frame, con
       .in_bytes = frame.payload.size()});
 }
 
-std::expected<std::unique_ptr<CallHandle>, Failure> FrameClient::begin_call(
+std::expected<std::unique_ptr<CallHandle>, Failure> OutgoingCalls::begin_call(
     std::uint32_t call, Ask ask, const std::expected<CheckedContext, Failure>& context) {
   if (const Failure* access_error = authentication_.access_error())
     return std::unexpected(*access_error);
   if (!context) return std::unexpected(context.error());
-  if (context->omits_user)
-    authentication_.agent().engine().tally().lose_once(agentlib::Counter::kDroppedUser);
+  if (context->omits_user) authentication_.agent().engine().tally().omit_user(context->has_claim);
   if (!context->is_empty()) ask.call_context = &*context;
   return authentication_.agent().ask(ask,
                                      [this, call](const auto& part) { forward_reply(call, part); });
 }
 
-void FrameClient::take_call(const ClientFrame& frame) {
+void OutgoingCalls::handle_call(const ClientFrame& frame, const IncomingCalls& parents) {
   const std::uint32_t number = frame.call;
-  // Its handlers may need calls to the end, and its queued records a flush.
-  if (pool_.clock().now_ns() >= calls_until_ns_ && served_.empty() &&
-      frame.json["mode"].text() != "flush")
-    return refuse(number, refused(Refusal::kClosing, "this gateway is stopping"));
   std::string to;
   auto ask = ask_in(frame, to);
   if (!ask) {
-    return refuse(
+    return channel_.refuse(
         number, refused(Refusal::kInvalid,
                         "a call needs the field 'to', and valid values for its mode and options"));
   }
-  if (const auto failure = follow_parent(frame, *ask)) return refuse(number, *failure);
+  if (const auto failure = follow_parent(frame, parents, *ask))
+    return channel_.refuse(number, *failure);
   const CallTrace trace = call_log_.spans.follow(ask->context);
   ask->context = trace.onward;
   auto given = context_in_frame(frame, ask->mode);
@@ -165,66 +180,76 @@ void FrameClient::take_call(const ClientFrame& frame) {
     record->end(call.error());
     call_log_.add_finished(authentication_.principal(), std::move(*record));
   }
-  if (!call) return refuse(number, call.error());
+  if (!call) return channel_.refuse(number, call.error());
   if (ask->mode == Mode::kEnqueue) settlement_.add(frame.json["batch"].number().value_or(0));
   if (record && long_call_timer_.due_ns == kNever) long_call_timer_.after(CallLog::kLongCallNs);
-  OutgoingCall& asked = asked_[number];
+  Call& asked = calls_[number];
   asked.record = std::move(record);
   asked.call = std::move(*call);
   asked.mode = ask->mode;
   asked.to = std::move(to);
   asked.is_whole = frame.is_last;
-  if (!asked.is_whole && charge(asked, frame)) return_credit(asked, number);
+  if (!asked.is_whole && asked.credit.charge(channel_, frame))
+    asked.credit.replenish(channel_, number);
 }
 
-void FrameClient::take_upload(OutgoingCall& asked, const ClientFrame& frame) {
-  if (asked.is_whole) return close_for_violation("a chunk was sent after the final chunk");
-  if (!charge(asked, frame)) return;
+void OutgoingCalls::handle_frame(const ClientFrame& frame) {
+  frame.kind == Kind::kPart ? handle_upload(calls_.at(frame.call), frame) : forget(frame.call);
+}
+
+void OutgoingCalls::handle_credit(std::uint32_t call, std::uint64_t bytes) {
+  const auto asked = calls_.find(call);
+  if (asked == calls_.end()) return;
+  asked->second.credit.add(bytes);
+  if (asked->second.credit.may_send()) asked->second.call->resume();
+}
+
+void OutgoingCalls::handle_upload(Call& asked, const ClientFrame& frame) {
+  if (asked.is_whole) return channel_.close_for_violation("a chunk was sent after the final chunk");
+  if (!asked.credit.charge(channel_, frame)) return;
   asked.is_whole = frame.is_last;
-  const std::size_t held = unsent_bytes_ + frame.payload.size();
-  if (const auto refusal = memory_ ? memory_->try_set(held) : std::nullopt)
+  if (const auto refusal = input_.try_add_unsent(frame.payload.size()))
     return abandon(frame.call, *refusal);
-  unsent_bytes_ += frame.payload.size();
   if (asked.record) asked.record->in_bytes += frame.payload.size();
   asked.unsent.emplace_back(frame.payload);
   if (asked.unsent.size() == 1) upload(frame.call);
 }
 
-void FrameClient::upload(std::uint32_t call) {
-  OutgoingCall& asked = asked_.at(call);
+void OutgoingCalls::upload(std::uint32_t call) {
+  Call& asked = calls_.at(call);
   for (; !asked.unsent.empty(); asked.unsent.pop_front()) {
     const std::string& part = asked.unsent.front();
     const bool is_last = asked.is_whole && asked.unsent.size() == 1;
     if (!asked.call->write(part, is_last, [this, call] { upload(call); })) return;
-    unsent_bytes_ -= part.size();
-    if (memory_) memory_->set(unsent_bytes_ + message_.size());
+    input_.remove_unsent(part.size());
   }
-  if (!asked.is_whole) return_credit(asked, call);
+  if (!asked.is_whole) asked.credit.replenish(channel_, call);
 }
 
-void FrameClient::forward_reply(std::uint32_t call, const std::expected<Part, Failure>& part) {
-  OutgoingCall& asked = asked_.at(call);
-  if (asked.record) note(*asked.record, asked.mode, part);
+void OutgoingCalls::forward_reply(std::uint32_t call, const std::expected<Part, Failure>& part) {
+  Call& asked = calls_.at(call);
+  if (asked.record) record_part(*asked.record, asked.mode, part);
   if (!part) {
-    refuse(call, part.error());
+    channel_.refuse(call, part.error());
   } else if (asked.mode != Mode::kPost) {
     auto json = JsonWriter::object();
     const bool names = (asked.to.starts_with('*') || !asked.has_answer) && part->from != Id{};
     if (names) write_sender(json, part->from, part->caller);
     if (part->type != 0) json.member("type", part->type);
-    send(Kind::kPart, call, names || part->type != 0 ? json.take() : "", part->is_last, part->data);
+    channel_.send(Kind::kPart, call, names || part->type != 0 ? json.take() : "", part->is_last,
+                  part->data);
     asked.has_answer = true;
-    asked.send_credit -= cost_of(part->data, part->is_last);
-    if (asked.send_credit <= 0) asked.call->pause();
+    asked.credit.spend(part->data, part->is_last);
+    if (!asked.credit.may_send()) asked.call->pause();
   }
   if (!part || part->is_last) forget(call);
 }
 
-void FrameClient::log_running_calls() {
+void OutgoingCalls::log_running_calls() {
   constexpr std::uint64_t kMinPauseNs = 100 * kNsPerMs;  // because each run visits all open calls
-  const std::uint64_t now_ns = pool_.clock().now_ns();
+  const std::uint64_t now_ns = clock_.now_ns();
   std::uint64_t next_ns = kNever;
-  for (auto& [number, asked] : asked_) {
+  for (auto& [number, asked] : calls_) {
     if (!asked.record || asked.is_logged) continue;
     const std::uint64_t due_ns = asked.record->began_ns + CallLog::kLongCallNs;
     asked.is_logged = due_ns <= now_ns;
@@ -237,22 +262,34 @@ void FrameClient::log_running_calls() {
   long_call_timer_.at(std::max(next_ns, now_ns + kMinPauseNs));
 }
 
-void FrameClient::report_settled() {
-  agentlib::Driver& driver = authentication_.agent().driver();
-  const auto batch = settlement_.pop_settled(driver);
-  if (!batch) return;
-  auto json = JsonWriter::object();
-  json.member("settled", *batch).member("unconfirmed", driver.publisher().unconfirmed());
-  send(Kind::kAlive, 0, json.take());
+void OutgoingCalls::abandon(std::uint32_t call, Failure refusal) {
+  refusal.delivered = SLUICE_MAYBE_DELIVERED;
+  if (const auto& record = calls_.at(call).record) record->end(refusal);
+  forget(call);
+  channel_.refuse(call, refusal);
 }
 
-void FrameClient::forget(std::uint32_t call) {
-  for (const std::string& part : asked_.at(call).unsent)
-    unsent_bytes_ -= part.size();
-  if (memory_) memory_->set(unsent_bytes_ + message_.size());
-  if (const auto& record = asked_.at(call).record)
+void OutgoingCalls::abandon_denied() {
+  for (auto next = calls_.begin(); next != calls_.end();) {
+    const auto& [number, asked] = *next++;
+    if (auto denial = authentication_.denial_of(AccessTarget{asked.to}))
+      abandon(number, *std::move(denial));
+  }
+}
+
+void OutgoingCalls::cancel_all() {
+  while (!calls_.empty())
+    forget(calls_.begin()->first);
+}
+
+void OutgoingCalls::forget(std::uint32_t call) {
+  std::size_t unsent_bytes = 0;
+  for (const std::string& part : calls_.at(call).unsent)
+    unsent_bytes += part.size();
+  input_.remove_unsent(unsent_bytes);
+  if (const auto& record = calls_.at(call).record)
     call_log_.add_finished(authentication_.principal(), std::move(*record));
-  asked_.erase(call);
+  calls_.erase(call);
   if (authentication_.access_error() != nullptr || handover_.has_begun())
     authentication_.agent().touch();
 }
