@@ -30,6 +30,17 @@ std::size_t blank_at(std::string_view text) noexcept {
   return c == ' ' || (c >= '\t' && c <= '\r') ? 1 : 0;
 }
 
+// Returns whether text that begins with a sign, such as "@ann" or "+49 (30) 12-34", is harmless. A
+// spreadsheet may misread it, but it can neither call a function nor start a program.
+bool is_word_or_phone_number(std::string_view text) noexcept {
+  const std::string_view rest = text.substr(1);
+  const auto is_in_word = [](unsigned char c) {
+    return std::isalnum(c) != 0 || std::string_view(" ._-/@").contains(static_cast<char>(c));
+  };
+  return text[0] != '=' && (std::ranges::all_of(rest, is_in_word) ||
+                            rest.find_first_not_of("0123456789 ()./-") == std::string_view::npos);
+}
+
 std::string_view without_blanks(std::string_view text) noexcept {
   while (const std::size_t bytes = text.empty() ? 0 : blank_at(text))
     text.remove_prefix(bytes);
@@ -91,9 +102,10 @@ void split_capabilities(std::string_view cell, std::vector<std::string_view>& na
   }
 }
 
-std::string csv_cell(std::string_view text) {
-  const std::string_view start = without_blanks(text).substr(0, 1);
-  const bool is_formula = start.find_first_of("=+-@") != std::string_view::npos && !is_number(text);
+std::string csv_cell(std::string_view text, CsvReader reader) {
+  const std::string_view start = without_blanks(text);
+  const bool is_formula = start.find_first_of("=+-@") == 0 && !is_number(text) &&
+                          (reader == CsvReader::kSpreadsheet || !is_word_or_phone_number(start));
   if (!is_formula && text.find_first_of(",;\" ") == std::string_view::npos &&
       !has_foreign_blank(text))
     return std::string(text);

@@ -39,10 +39,12 @@ inline constexpr std::string_view kNoTenant =
 // Splits a cell with capabilities at its commas. "-" is what exports write for none.
 void split_capabilities(std::string_view cell, std::vector<std::string_view>& names);
 
-// Returns a cell for CSV; the text must not contain control characters. Text that a spreadsheet
-// would run as a formula gets an apostrophe and a tab in front. No value can contain a tab, so
-// csv_text() never mistakes a value's own apostrophe for this protection.
-std::string csv_cell(std::string_view text);
+enum class CsvReader : std::uint8_t { kAny, kSpreadsheet };
+// Returns a cell for CSV; the text must not contain control characters. A formula gets an
+// apostrophe and a tab in front. For kSpreadsheet, so do words and phone numbers that begin like
+// one. No value can contain a tab, so csv_text() never mistakes a value's own apostrophe for this
+// protection.
+std::string csv_cell(std::string_view text, CsvReader reader);
 // Returns the text of a cell that has been read, without that protection.
 std::string_view csv_text(std::string_view cell) noexcept;
 

@@ -255,7 +255,9 @@ constexpr Option kClearOptions[] = {
 constexpr Option kSelectorsOptions[] = {
     {"tenant", "N", Form::kValue, Kind::kTenant, "only agents of this tenant"},
     {"limit", "N", Form::kValue, Kind::kCount, "show at most this many selectors"},
-    {"csv", "", Form::kFlag, Kind::kText, "print CSV that 'sluice selector import' can read"}};
+    {"csv", "", Form::kFlag, Kind::kText, "print CSV that 'sluice selector import' can read"},
+    {"spreadsheet", "", Form::kFlag, Kind::kText,
+     "like --csv, but also mark values such as +49 30 or @ann as text"}};
 constexpr Option kAffectedOptions[] = {
     {"record", "FILE", Form::kRequired, Kind::kFile,
      "JSON object; use /dev/stdin to read it from a pipe"},

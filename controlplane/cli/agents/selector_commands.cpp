@@ -99,10 +99,12 @@ Outcome selector_delete(Context& c) {
 
 namespace {
 
-std::string csv_line(const api::ListedSelector& s) {
+std::string csv_line(const api::ListedSelector& s, config::CsvReader reader) {
   const std::string_view text = s.selector();
   const std::size_t equals = text.find('=');
-  const auto cell = [](std::string_view part) { return config::csv_cell(without_controls(part)); };
+  const auto cell = [reader](std::string_view part) {
+    return config::csv_cell(without_controls(part), reader);
+  };
   return fmt::format("{},{},{}\n", cell(name_or_id(s.agent(), s.agent_id())),
                      cell(text.substr(0, equals)), cell(text.substr(equals + 1)));
 }
@@ -119,7 +121,10 @@ Outcome selector_list(Context& c) {
   request.set_filter_tenant(c.args.has("tenant"));
   request.set_tenant(wanted_tenant(c));
   request.set_limit(c.args.number("limit"));
-  const bool csv = c.args.has("csv");
+  const bool is_for_spreadsheet = c.args.has("spreadsheet");
+  const bool csv = c.args.has("csv") || is_for_spreadsheet;
+  const auto reader =
+      is_for_spreadsheet ? config::CsvReader::kSpreadsheet : config::CsvReader::kAny;
   if (csv && c.json) return wrong_usage("specify either --csv or --json");
   if (csv) c.client.set_timeout(kLong);
   JsonWriter json;
@@ -132,7 +137,7 @@ Outcome selector_list(Context& c) {
     for (const auto& s : page.selectors()) {
       if (csv) {
         changed += without_controls(s.selector()) == s.selector() ? 0 : 1;
-        c.print(csv_line(s));
+        c.print(csv_line(s, reader));
       } else if (c.json) {
         json.value(s);
       } else {

@@ -36,11 +36,23 @@ TEST_F(UsersText, FormulasInCsvAreTextAndComeBackUnchanged) {
   const Words selectors = {"a==1+1", "a=-5",    "@a=+49 1",  "a='=1+1",        "a= -x",
                            "a=x;=1", "=g=a=-b", "a=\u00a0b", "a=\u202eb\u202c"};
   list(selectors);
-  const std::string csv = router_.run({"selector", "list", "--csv"}).out;
+  const std::string csv = router_.run({"selector", "list", "--spreadsheet"}).out;
   EXPECT_TRUE(csv.starts_with(
       "agent,field,value\na/b/c/1,a,\"'\t=1+1\"\na/b/c/1,a,-5\na/b/c/1,\"'\t@a\",\"'\t+49 1\"\n"
       "a/b/c/1,a,'=1+1\na/b/c/1,a,\"'\t -x\"\na/b/c/1,a,\"x;=1\"\n"))
       << csv;
+  EXPECT_EQ(imported(csv), selectors);
+}
+
+TEST_F(UsersText, PlainCsvMarksFormulasButNotWordsOrPhoneNumbers) {
+  const Words selectors = {"a=+49 (30) 1-2", "a=@ann",   "a=--force",  "a==A1",
+                           "a=+1+1",         "a=@f(A1)", "a=-cmd|x!A1"};
+  list(selectors);
+  const std::string csv = router_.run({"selector", "list", "--csv"}).out;
+  EXPECT_EQ(csv,
+            "agent,field,value\na/b/c/1,a,\"+49 (30) 1-2\"\na/b/c/1,a,@ann\na/b/c/1,a,--force\n"
+            "a/b/c/1,a,\"'\t=A1\"\na/b/c/1,a,\"'\t+1+1\"\na/b/c/1,a,\"'\t@f(A1)\"\n"
+            "a/b/c/1,a,\"'\t-cmd|x!A1\"\n");
   EXPECT_EQ(imported(csv), selectors);
 }
 
