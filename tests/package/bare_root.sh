@@ -248,7 +248,8 @@ upgraded() {
 }
 
 mkdir -p "$roots/old"/{DEBIAN,usr/bin}
-printf '%s\n' 'Package: sluice' 'Version: 0.2.0' 'Architecture: amd64' 'Maintainer: nobody <root@localhost>' \
+printf '%s\n' 'Package: sluice' 'Version: 0.2.0' "Architecture: $(dpkg --print-architecture)" \
+  'Maintainer: nobody <root@localhost>' \
   'Description: 0.2.0 had the command in this package' >"$roots/old/DEBIAN/control"
 cp /bin/false "$roots/old/usr/bin/sluice"
 dpkg-deb --build "$roots/old" "$roots/packages/earlier/0.2.0.old.deb" >"$work/out"

@@ -6,6 +6,7 @@
 set -euo pipefail
 packages=$(realpath "$1") folder=$(realpath -m "$2")
 release=${3:-$(. /etc/os-release && echo "$VERSION_CODENAME")}
+architecture=$(dpkg-deb --field "$packages"/sluice_*.deb Architecture)
 root=$folder/root
 export DEBIAN_FRONTEND=noninteractive
 mkdir -p "$folder"
@@ -17,14 +18,14 @@ in_root() {
 
 make_root() {
   rm -rf "$root"
-  quietly debootstrap --variant=minbase "$release" "$root"
+  quietly debootstrap --arch="$architecture" --variant=minbase "$release" "$root"
   cp /etc/resolv.conf "$root/etc/"
   echo force-unsafe-io >"$root/etc/dpkg/dpkg.cfg.d/guest"
   mkdir -p "$root/etc/initramfs-tools/conf.d"
   printf 'MODULES=list\nCOMPRESS=gzip\n' >"$root/etc/initramfs-tools/conf.d/guest"
   in_root apt-get install -y --no-install-recommends systemd-sysv udev iproute2 initramfs-tools
   printf '%s\n' virtio_pci virtio_blk virtio_console ext4 crc32c_generic >>"$root/etc/initramfs-tools/modules"
-  in_root apt-get install -y --no-install-recommends linux-image-amd64
+  in_root apt-get install -y --no-install-recommends "linux-image-$architecture"
   echo guest >"$root/etc/hostname"
   # The shell that tests/support/guest.py talks to; see tests/support/guest-init.
   cat >"$root/usr/local/sbin/test-shell" <<'SHELL'
@@ -43,11 +44,18 @@ SHELL
 }
 
 [ "$(cat "$folder/release" 2>/dev/null)" = "$release" ] || make_root
-cp "$packages"/sluice_*.deb "$root/tmp/sluice.deb"
-cp "$packages"/sluice-cli_*.deb "$root/tmp/sluice-cli.deb"
+echo "$architecture" >"$folder/architecture"
+files=("$packages"/sluice{,-cli}_*.deb)
+others=()
+if [ "$architecture" = arm64 ]; then  # for mixed_architectures.sh
+  files+=("$packages"/{sluice-gateway,sluice-jobs,python3-sluice,libsluice-agent0,libsluice-dev}_*.deb)
+  others=(curl)
+fi
+cp "${files[@]}" "$root/tmp/"
+files=("${files[@]/#"$packages"//tmp}")
 in_root apt-get update
-in_root apt-get install -y --no-install-recommends --reinstall --allow-downgrades /tmp/sluice.deb /tmp/sluice-cli.deb
+in_root apt-get install -y --no-install-recommends --reinstall --allow-downgrades "${files[@]}" "${others[@]}"
 in_root apt-get clean
 cp -L "$root/vmlinuz" "$root/initrd.img" "$folder/"
-rm -f "$root/tmp/sluice.deb" "$root/tmp/sluice-cli.deb" "$folder/disk.img"
+rm -f "$root"/tmp/*.deb "$folder/disk.img"
 quietly mkfs.ext4 -q -d "$root" "$folder/disk.img" 4G

@@ -7,11 +7,11 @@
 # shellcheck disable=SC2317,SC2016  # functions are called by name; the guest expands
 # shellcheck source=tests/support/netns.sh
 . "$(dirname "$0")/../support/netns.sh"
-# shellcheck source=tests/support/guest.sh
-. "$source_root/tests/support/guest.sh"
 folder=$(realpath "$1")
+# shellcheck source=tests/package/guest_machine.sh
+. "$source_root/tests/package/guest_machine.sh"
 model=e1000e
-if qemu_has igb; then model=igb; fi
+if [ "$architecture" = amd64 ] && qemu_has igb; then model=igb; fi
 note "cards: $model"
 
 cards=()  # an igb needs two slots for its virtual functions
@@ -20,42 +20,13 @@ for n in 1 2; do
   cards+=(-netdev "tap,id=n$n,ifname=wire$n,script=no,downscript=no"
     -device "$model,addr=$((2 * n)),netdev=n$n,mac=02:77:00:00:01:0$n,romfile=")
 done
-mkfifo "$work/guest-shell.in"
-# power_on HOST QEMU-ARGUMENT...: HOST has the TAP interfaces of the NICs.
-power_on() {
-  : >"$work/guest-console.log"
-  start_in "$1" guest qemu-system-x86_64 -accel tcg,thread=multi -cpu max -smp 2 -m 2048 -nodefaults -display none \
-    -machine q35,kernel-irqchip=off -device intel-iommu,intremap=on,caching-mode=on \
-    -kernel "$folder/vmlinuz" -initrd "$folder/initrd.img" \
-    -append 'root=/dev/vda rw console=ttyS0 quiet intel_iommu=on net.ifnames=0 mitigations=off' \
-    -drive "file=$folder/disk.img,format=raw,if=none,id=disk,cache=unsafe" -device virtio-blk-pci,addr=1d,drive=disk \
-    -serial "file:$work/guest-console.log" -chardev "socket,id=shell,path=$work/guest.sock,server=on,wait=off" \
-    -device virtio-serial-pci,addr=1e -device virtconsole,chardev=shell "${@:2}"
-  wait_for 30 test -S "$work/guest.sock"
-  : >"$work/guest-shell.out"
-  start guest-shell /usr/bin/python3 "$guest_tool" relay "$work/guest.sock" "$work/guest-shell.in" \
-    "$work/guest-shell.out"
-}
 power_on - "${cards[@]}"
-has_booted() {
-  alive guest || bail "QEMU has ended"
-  [ "$(grep -c 'guest: up' "$work/guest-console.log")" -ge "$1" ] || { sleep 1; false; }
-}
-wait_for_boot() { wait_for 600 has_booted "$1" && wait_for 60 guest true 20; }
 wait_for_boot 1
 for n in 1 2; do
   host "h$n"
   give_link "wire$n" "h$n" "10.0.$n.2/24"
 done
 
-# says PATTERN LINE: shows what the user sees.
-says() {
-  local status=0
-  guest "$2" 400 >"$work/said" || status=$?
-  note "\$ $2"$'\n'"$(cat "$work/said")" >&3
-  [ "$status" = 0 ] && grep -qE -- "$1" "$work/said"
-}
-exec 3>&1
 drivers() { guest 'for n in 2 4; do basename $(readlink /sys/bus/pci/devices/0000:00:0$n.0/driver); done | xargs'; }
 first=/etc/sluice/first
 

@@ -12,7 +12,7 @@ if [ "${1:-}" = --totals ]; then
   shift 2
 fi
 "$root/scripts/install-deps" cache arm64 arm64-test
-setup_arm64 build-arm64 -Doptimization=1 -Dwerror=true
+setup_arm64 agents build-arm64 -Doptimization=1 -Dwerror=true
 test_options=(--timeout-multiplier 10)
 if [ "${1:-}" = --all ]; then
   build_and_run_tests build-arm64 unit

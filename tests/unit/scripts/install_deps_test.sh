@@ -37,4 +37,9 @@ is "packages for arm64" "$(on debian 13 arm64)" "$done_line"
 check "need their architecture" grep -qx -- '--add-architecture arm64' "$work/calls"
 said=$(install_deps --check build)
 check "and do not count for this machine's" grep -q ' libssl-dev ' <<<"$said"
+check "this machine needs Hyperscan" grep -q ' libhyperscan-dev ' <<<"$said"
+tool dpkg 'echo arm64'
+: >"$work/installed"
+is "an arm64 machine needs Vectorscan instead" "$(install_deps --check build | grep -o 'lib[a-z]*scan-dev')" \
+  libvectorscan-dev
 finish

@@ -15,7 +15,6 @@ spec:
       labels: {app.kubernetes.io/name: sluice}
       annotations: {kubectl.kubernetes.io/default-container: router}
     spec:
-      nodeSelector: {kubernetes.io/arch: amd64}
       automountServiceAccountToken: false
       # The Service would give the containers variables such as SLUICE_PORT.
       enableServiceLinks: false
