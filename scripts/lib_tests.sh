@@ -156,7 +156,7 @@ build_and_run_tests() {
 print_failures() {
   [ "${#failures[@]}" -gt 0 ] || return 0
   say "what has failed:"
-  printf '%.600s\n' "${failures[@]:0:30}"
+  printf '%.1200s\n' "${failures[@]:0:30}"
 }
 
 # print_slowest COUNT SINCE DIR...: the tests that took longest in these build directories, of those that ran after the

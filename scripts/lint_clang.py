@@ -47,7 +47,8 @@ class Options:
         for entry in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
             words = shlex.split(entry["command"])
             name = os.path.relpath(build / entry["file"], source_tree.ROOT)
-            if name in source_tree.files():
+            # The first command is the product's own. tests/ordering compiles some of its sources again.
+            if name in source_tree.files() and name not in self.known:
                 self.known[name] = [word for word in words[1:words.index("-MD")]
                                     if not word.startswith(("-fdiagnostics-color", "-fcolor", "-Xclang"))]
 

@@ -1,7 +1,8 @@
 #!/usr/bin/python3
-"""Checks the imports of the TypeScript SDK and of the Python bridges, and exits 1 if one breaks a rule.
+"""Checks the imports of the SDKs and of the Python bridges, and exits 1 if one breaks a rule.
 
 A TypeScript module imports only from its own layer and from lower ones, and never in a cycle. Imports of types count.
+The modules of the Python SDK do not import each other in a cycle either, not even inside a function.
 A bridge uses only the Python SDK's public modules, the names in their `__all__`, and no private attribute of the SDK.
 """
 
@@ -34,6 +35,13 @@ RELATIVE_IMPORT = re.compile(r"""\b(?:from|import|require)[\s(]*['"`](\.[^'"`]*)
 Sources = dict[str, str]  # maps a file's path to its text
 
 
+def check_cycles(folder: str, graph: dict[str, list[str]]) -> Iterator[str]:
+    try:
+        graphlib.TopologicalSorter(graph).prepare()
+    except graphlib.CycleError as error:
+        yield f"{folder}: these modules import each other: {' -> '.join(reversed(error.args[1]))}"
+
+
 def check_layers(sources: Sources, layers: dict[str, str]) -> Iterator[str]:
     names = list(layers)
     level = {module: index for index, modules in enumerate(layers.values()) for module in modules.split()}
@@ -50,10 +58,17 @@ def check_layers(sources: Sources, layers: dict[str, str]) -> Iterator[str]:
                        f"'{names[level[imported]]}'")
     for module in sorted(level.keys() - graph.keys()):
         yield f"scripts/lint_imports.py: the module {module} does not exist; remove it from its layer"
-    try:
-        graphlib.TopologicalSorter(graph).prepare()
-    except graphlib.CycleError as error:
-        yield f"{TYPESCRIPT}: these modules import each other: {' -> '.join(reversed(error.args[1]))}"
+    yield from check_cycles(TYPESCRIPT, graph)
+
+
+def check_python_cycles(sources: Sources) -> Iterator[str]:
+    graph: dict[str, list[str]] = {}
+    for path, text in sources.items():
+        imported = graph[pathlib.PurePath(path).stem] = []
+        for node in ast.walk(ast.parse(text, path)):
+            if isinstance(node, ast.ImportFrom) and node.level == 1:
+                imported += [node.module] if node.module else [alias.name for alias in node.names]
+    return check_cycles(PYTHON, graph)
 
 
 def is_private(name: str) -> bool:
@@ -116,8 +131,9 @@ def sources_in(folder: str) -> Sources:
 
 
 def main() -> int:
-    problems = [*check_layers(sources_in(TYPESCRIPT), LAYERS),
-                *check_bridges(sources_in(BRIDGES), PythonApi(sources_in(PYTHON)))]
+    python = sources_in(PYTHON)
+    problems = [*check_layers(sources_in(TYPESCRIPT), LAYERS), *check_python_cycles(python),
+                *check_bridges(sources_in(BRIDGES), PythonApi(python))]
     for problem in problems:
         print(problem)
     return 1 if problems else 0

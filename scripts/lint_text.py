@@ -20,6 +20,15 @@ PRODUCT = r"(include|dataplane|controlplane|config)/"
 FAST = r"(dataplane/pipeline/|include/sluice/(wire|hash|route)/)"
 # The folders with the data that workers read, which is created at startup.
 NEAR = r"dataplane/(pipeline|table|worker|obs)/"
+# The only files that may depend on the processor's architecture: one layer, and a few tests.
+CPU_LAYER = (r"include/sluice/cpu/"
+             r"|tests/(support/large_pages|unit/include/(hash/(isa|id_hash)|sdk/library_callers)_test)\.cpp")
+ARCHITECTURE = "|".join([
+    r"\b_mm\d*_\w+|\b__m(64|128|256|512)|\b_(pdep|pext|tzcnt|lzcnt|bzhi|blsr)_u\d+|\b__rdtsc|\b__crc32",
+    r"\b__builtin_(ia32|aarch64|arm|neon|cpu)_|\bu?int\d+x\d+(x\d)?_t\b|\bv[a-z0-9]+q(_[a-z]+)?_[su](8|16|32|64)\b",
+    r"<(\w*intrin|cpuid|arm_\w+)\.h>|\b__(x86_64|amd64|i386|aarch64|arm)__|\b__(AVX|SSE|BMI|AES|ARM_)",
+    r"\b(AUDIT_ARCH|RTE_ARCH|HWCAP)_|\b_SC_PAGE_?SIZE\b|\bgetpagesize\b",
+])
 TESTS = r"tests/"
 # Where new constants are called kMax..., as a regex at the start of the path. "." means the whole tree.
 SAYS_MAX = r"include/sdk/core/"
@@ -65,6 +74,11 @@ RULES = [
      "the dataplane sees no gRPC, protobuf or JSON"),
     ("dpdk", r"controlplane/", r"controlplane/routing/link/", r"\brte_\w+",
      "DPDK stays out of the control plane, except rings under link"),
+    ("architecture", r".", CPU_LAYER, ARCHITECTURE, "only include/sluice/cpu depends on the processor"),
+    # quick_start.cpp asks only whether DPDK knows the rate.
+    ("timer", r".", r"include/sluice/cpu/|dataplane/app/quick_start\.cpp",
+     r"\brte_(rdtsc\w*|get_(tsc|timer)_\w+)",
+     "these ticks are not cycles on arm64; use cpu::cycles() and cpu::cycles_per_second()"),
     ("shell", r".", r"$^", r"(?<![\w.])system\s*\(|\bpopen\s*\(", "no shell from our programs"),
     ("unbounded", r".", r"$^", r"\b(strcpy|strcat|sprintf|vsprintf|gets)\s*\(", "no unbounded copies"),
     ("random", r".", r"$^", r"\b(std::)?s?rand\s*\(", "rand() is neither random nor seeded for replay"),
@@ -241,6 +255,12 @@ CASES = [
     ("dataplane/app/a.cpp", "grpc::Server* s;\n", "foreign"),
     ("controlplane/registry/a.cpp", "int x = rte_lcore_id();\n", "dpdk"),
     ("controlplane/routing/link/a.cpp", "int x = rte_ring_count(r);\n", None),
+    ("dataplane/table/a.cpp", "auto x = _mm256_add_epi32(a, b);\n", "architecture"),
+    ("dataplane/table/a.cpp", "auto x = vaddq_u32(a, b);\n", "architecture"),
+    ("controlplane/store/a.cpp", "#include <immintrin.h>\n", "architecture"),
+    ("config/a.cpp", "#ifdef __aarch64__\n#endif\n", "architecture"),
+    ("include/sluice/cpu/a.cpp", "auto x = vaddq_u32(a, b);\n", None),
+    ("dataplane/worker/a.cpp", "auto x = rte_rdtsc();\n", "timer"),
     ("perf/micro/a.cpp", "int x = system(c);\n", "shell"),
     ("perf/micro/a.cpp", "int x = file_system(c);\n", None),
     ("perf/micro/a.cpp", "int x = std::system(c);\n", "shell"),

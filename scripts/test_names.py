@@ -23,7 +23,7 @@ import source_tree
 import test_select
 
 # The cheapest first: a name that several suites have stands for the test of the first.
-SUITES = ("unit", "golden", "simulation", "integration", "e2e", "interop")
+SUITES = ("unit", "golden", "simulation", "integration", "e2e", "interop", "ordering")
 # Folders whose tests are too many to be those of one file.
 TOO_WIDE = ("", "tests", "tests/unit", "tests/unit/controlplane", "tests/unit/dataplane", "tests/unit/include")
 READERS = (".sh", ".py", ".cpp", ".hpp")  # endings of the files that can read others

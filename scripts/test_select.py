@@ -2,13 +2,18 @@
 """Selects the tests of a build directory to run, and prints the ninja targets that they need.
 
     test_select.py BUILD --suite unit [--suite golden] [--no-suite core] [--threads] [--without-grpc]
+                         [--compiled] [--with-cases PATTERNS]
 
 Prints one line per test: its name, a tab, its targets separated by blanks. Tests belong to suites by their
-declaration (test(..., suite: 'unit')). The two filters look at the sources and libraries of a test:
+declaration (test(..., suite: 'unit')). The filters look at the sources and libraries of a test:
 
 --threads       keeps tests whose own sources start threads, and tests of suite 'threads'
+--compiled      keeps tests that are programs of this build, and drops scripts
 --without-grpc  drops tests that link gRPC (its headers cost minutes in every instrumented build); their names go to
                 stderr, so that a log says what was left out
+
+--with-cases keeps the GoogleTest programs that have a case which matches one of the patterns. These are separated by
+colons, and each must match a case. The programs must have been built.
 """
 
 import argparse
@@ -17,6 +22,8 @@ import pathlib
 import re
 import subprocess
 import sys
+
+import gtest_cases
 
 STARTS_THREADS = re.compile(r"std::j?thread\b|\bpthread_create\b|std::async\b")
 
@@ -64,15 +71,21 @@ def main():
     parser.add_argument("--no-suite", action="append", default=[])
     parser.add_argument("--threads", action="store_true")
     parser.add_argument("--without-grpc", action="store_true")
+    parser.add_argument("--compiled", action="store_true")
+    parser.add_argument("--with-cases")
     options = parser.parse_args()
 
     build = options.build.resolve()
     targets = {target["id"]: target for target in introspect(build, "targets")}
     wanted = set(options.suite)
     seen = {}
-    for test in introspect(build, "tests"):
-        if not wanted & suites_of(test) or suites_of(test) & set(options.no_suite):
-            continue
+    tests = [test for test in introspect(build, "tests")
+             if wanted & suites_of(test) and not suites_of(test) & set(options.no_suite)]
+    if options.compiled:
+        tests = [test for test in tests if pathlib.Path(test["cmd"][0]).is_relative_to(build)]
+    if options.with_cases:
+        tests = gtest_cases.tests_with(tests, options.with_cases.split(":"))
+    for test in tests:
         made_of = [targets[name] for name in test["depends"] if name in targets]
         if options.threads and "threads" not in suites_of(test) and not starts_threads(made_of):
             continue

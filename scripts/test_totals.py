@@ -47,9 +47,17 @@ def cases_by_program(path):
 
 
 def tap_details(output, case):
-    """The comments that follow a failed TAP case, which say what it got, shortened to one line."""
-    found = re.search(rf"^not ok {re.escape(case)}\n((?:#.*\n){{1,5}})", output, re.M)
-    return " (" + " ".join(re.sub("(?m)^#", "", found[1]).split())[:600] + ")" if found else ""
+    """Shortens the comments that follow a failed TAP case to one line.
+
+    The first comments say what was checked. The indented ones are a command's output, which ends with the error.
+    """
+    found = re.search(rf"^not ok {re.escape(case)}\n((?:#(?!   ).*\n){{1,5}})((?:#   .*\n)*)", output, re.M)
+    if not found:
+        return ""
+    checked, printed = (" ".join(re.sub("(?m)^#", "", part).split()) for part in found.groups())
+    if len(printed) > 450:
+        printed = "..." + printed[-450:]
+    return " (" + f"{checked[:400]} {printed}".rstrip() + ")"
 
 
 def bail_details(output):
@@ -147,6 +155,10 @@ def self_test():
             wrong += 1
     if tap_details("not ok 1 - a\n# got:    2\n# wanted: 3\nok 2 - b\n# c\n", "1 - a") != " (got: 2 wanted: 3)":
         print("test_totals.py --self-test: a failed check is not listed with what it got")
+        wrong += 1
+    details = tap_details("not ok 1 - a\n# at p.sh:3\n" + f"#   {'x' * 99}\n#   \n" * 9 + "#   why\n# next\n", "1 - a")
+    if not re.fullmatch(r" \(at p\.sh:3 \.\.\.[x ]{446} why\)", details):
+        print("test_totals.py --self-test: a failed check is not listed with the end of its output")
         wrong += 1
     return wrong
 

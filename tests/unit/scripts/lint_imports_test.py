@@ -27,6 +27,16 @@ class LayersTest(unittest.TestCase):
         self.assertRegex(self.problems(a="", b="", d=""), "d.ts: add this module.*\n.*c does not exist")
 
 
+class PythonCyclesTest(unittest.TestCase):
+    def test_every_form_of_import_counts(self):
+        for form in ("from .%s import X", "from . import %s as other", "if TYPE_CHECKING:\n  from .%s import X",
+                     "def f():\n  from .%s import X"):
+            with self.subTest(form):
+                self.assertEqual(list(lint_imports.check_python_cycles({"a.py": form % "b", "b.py": ""})), [])
+                problems = lint_imports.check_python_cycles({"a.py": form % "b", "b.py": form % "a"})
+                self.assertIn("a -> b -> a", next(problems))
+
+
 class BridgesTest(unittest.TestCase):
     api = lint_imports.PythonApi(lint_imports.sources_in(lint_imports.PYTHON))
 
