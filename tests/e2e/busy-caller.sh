@@ -10,7 +10,7 @@ configure_link h1 wire1 10.77.1.2/24
 ip -n h1 link set wire1 mtu 9000
 write_router r <<YAML
 ports:
-  - {name: p1, device: "net_af_packet1,iface=port1,framesz=9216,blocksz=36864", mtu: 9000, addresses: [10.77.1.1/24]}
+  - {name: p1, device: "net_af_packet1,iface=port1,framesz=9216,blocksz=589824", mtu: 9000, addresses: [10.77.1.1/24]}
 $tenants
 YAML
 start_router r

@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
-# One of three replicas fails every call to two of its three capabilities, and the circuit breaker ejects it from them.
-# One capability is then repaired. A single router and a cluster of three run side by side, because the first ejection
+# One of three replicas fails every call to three of its four capabilities, and the circuit breaker ejects it from them.
+# One capability is then repaired. The other two are ejected again after each trial, so the checks of an ejection use
+# them, and may take any time. A single router and a cluster of three run side by side, because the first ejection
 # lasts 30 s.
 # shellcheck source=tests/e2e/cluster/site.sh disable=SC2317  # functions are called by name
 . "$(dirname "$0")/site.sh"
 
 guarded='capabilities:
   - {address: broken, circuit-breaker: true}
+  - {address: faulty, circuit-breaker: true}
   - {address: mended, circuit-breaker: true}
   - {address: sound, circuit-breaker: true}'
 start_site 3 "$guarded"
@@ -15,7 +17,8 @@ metrics: {listen: '127.0.0.1:9464'}"
 cd "$work"
 agents=(/usr/bin/python3 "$source_root/tests/e2e/cluster/failing_replica.py")
 layouts=(single cluster)
-declare -A home=([single]=r [cluster]=r3) lines=()
+declare -A home=([single]=r [cluster]=r3) begun=()
+capabilities=(broken faulty mended sound)
 
 for n in 1 2 3; do
   pass_file "single$n" --offer '**'
@@ -26,37 +29,45 @@ for name in caller crier; do
   pass_file "single-$name"
   site_file "cluster-$name" 1
 done
-for name in {single,cluster}{1,2,3}; do start "$name" "${agents[@]}" serve "$name.agent" broken mended sound; done
-for name in {single,cluster}{1,2,3}; do wait_for logged "$name" serving; done
-touch {single,cluster}3.{broken,mended}
-for layout in "${layouts[@]}"; do start "$layout" "${agents[@]}" call "$layout-caller.agent" broken mended sound; done
-
-# since LAYOUT PATTERN: counts the matching calls since the breaker has acted.
-since() { tail -n "+${lines[$1]}" "$1.log" | grep -c "$2" || true; }
+# time_of LAYOUT PATTERN: prints the time of the first matching line in the log of the failing replica's router.
+time_of() { date +%s.%N -d "$(grep -Em1 "$2" "${home[$1]}-cp.log" | sed 's/^time=//; s/ .*//')"; }
+# since LAYOUT PATTERN: counts the matching calls that have begun since the breaker has acted.
+since() { awk -v begun="${begun[$1]}" '$NF > begun + 0' "$1.log" | grep -c "$2" || true; }
 has_since() { [ "$(since "$@")" -gt 0 ]; }
+first_ejection() { echo "event=replica_ejected service=\"?$2.*/${1}3/.*for_s=30"; }
+repair() { wait_for logged "${home[$1]}-cp" "$(first_ejection "$1" mended)" && rm "${1}3.mended"; }
 ejected() {
   get_of "$1" '[.candidates[] | select(.ejected > 0) | .name] | join(" ")' capability members "$2" --tenant 1
 }
 noted() { get_of "$1" '[.problems[] | select(.name == "replica_ejected") | .service] | sort | join(" ")' status; }
+# The repaired capability may return at any time.
+noted_unrepaired() { noted "$1" | sed 's/ mended//'; }
+
+for name in {single,cluster}{1,2,3}; do start "$name" "${agents[@]}" serve "$name.agent" "${capabilities[@]}"; done
+for name in {single,cluster}{1,2,3}; do wait_for logged "$name" serving; done
+touch {single,cluster}3.{broken,faulty,mended}
+for layout in "${layouts[@]}"; do start "$layout" "${agents[@]}" call "$layout-caller.agent" "${capabilities[@]}"; done
+for layout in "${layouts[@]}"; do wait_for logged "$layout" .; done
+for layout in "${layouts[@]}"; do start "$layout-repair" repair "$layout"; done
 
 for layout in "${layouts[@]}"; do
-  for service in broken mended; do
+  for service in broken faulty mended; do
     check "$layout: the replica is ejected from $service" \
-      wait_for logged "${home[$layout]}-cp" "event=replica_ejected service=\"?$service.*/${layout}3/.*for_s=30"
+      logged "${home[$layout]}-cp" "$(first_ejection "$layout" $service)"
   done
-  lines[$layout]=$(wc -l <"$layout.log")
-  rm "${layout}3.mended"
+  begun[$layout]=$(time_of "$layout" "$(first_ejection "$layout" broken)")
+  collect "$layout-repair"
 done
+# A list of replicas, and the status of another router, do not show an ejection during a trial.
 for layout in "${layouts[@]}"; do
-  is "$layout: the list of replicas shows it" "$(ejected "${home[$layout]}" broken)" "$(agent "${layout}3")"
-  is "$layout: so does the status" "$(noted "${home[$layout]}")" 'broken mended'
+  becomes "$layout: the list of replicas shows it" "$(agent "${layout}3")" ejected "${home[$layout]}" broken
+  is "$layout: so does the status" "$(noted_unrepaired "${home[$layout]}")" 'broken faulty'
   is "$layout: a broadcast still reaches it" "$("${agents[@]}" broadcast "$layout-crier.agent" broken)" \
     "${layout}1 ${layout}2 ${layout}3"
   check "$layout: it keeps its other capability" wait_for has_since "$layout" "^sound ${layout}3"
 done
 becomes "another router's list names its router" r3 ejected r1 broken
-becomes "and its status has the note" 'broken mended' noted r1
-is "the metric counts it" "$(metric sluice_service_ejected_replicas)" '1 1 0'
+becomes "and its status has the note" 'broken faulty' noted_unrepaired r1
 
 for layout in "${layouts[@]}"; do
   check "$layout: a failed trial doubles the time" \
@@ -65,12 +76,15 @@ for layout in "${layouts[@]}"; do
   check "$layout: under 3 % of the calls have failed, including the trial" [ $((100 * failed)) -lt $((3 * calls)) ]
   note "$failed of $calls calls"
 done
+returned='event=replica_ejection_ended service="?mended.*reason=trial_passed'
 for layout in "${layouts[@]}"; do
-  check "$layout: the repaired replica returns" \
-    wait_for logged "${home[$layout]}-cp" 'event=replica_ejection_ended service="?mended.*reason=trial_passed'
-  lines[$layout]=$(wc -l <"$layout.log")
+  check "$layout: the repaired replica returns" logged "${home[$layout]}-cp" "$returned"
+  begun[$layout]=$(time_of "$layout" "$returned")
   check "$layout: and gets calls" wait_for has_since "$layout" "^mended ${layout}3"
+  is "$layout: its note has gone" "$(noted "${home[$layout]}")" 'broken faulty'
 done
+becomes "also at another router" 'broken faulty' noted r1
+is "the metric counts the ejections that remain" "$(metric sluice_service_ejected_replicas)" '1 1 0 0'
 
 sed -i 's/circuit-breaker: true/circuit-breaker: false/' r.yaml
 ask config reload >out

@@ -1,13 +1,15 @@
 """Contains the agents of circuit-breaker.sh.
 
     serve FILE CAPABILITY...   fails the calls to a capability while the file NAME.CAPABILITY exists
-    call FILE CAPABILITY...    calls each one 50 times a second, and prints one line for each call
-    broadcast FILE CAPABILITY  prints the replicas that answer a broadcast
+    call FILE CAPABILITY...    calls each one 50 times a second, and prints each call's outcome and start time
+    broadcast FILE CAPABILITY  prints the replicas that answer a broadcast, up to a second after the third
 """
 import asyncio
+import contextlib
 import itertools
 import os
 import sys
+import time
 
 import sluice
 
@@ -31,16 +33,23 @@ async def serve(agent, capabilities):
 
 async def call(agent, capabilities):
     for capability in itertools.cycle(capabilities):
+        begun = time.time()
         try:
-            print(capability, (await agent.request("@" + capability, "", timeout=30)).text)
+            print(capability, (await agent.request("@" + capability, "", timeout=30)).text, begun)
         except sluice.Error:
-            print(capability, "failed")
+            print(capability, "failed", begun)
         await asyncio.sleep(0.02 / len(capabilities))
 
 
 async def broadcast(agent, capabilities):
-    replies = agent.stream("*" + capabilities[0], "everyone", timeout=3)
-    print(*sorted([reply.text async for reply in replies]))
+    names = []
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(None) as limit:
+            async for reply in agent.stream("*" + capabilities[0], "everyone", timeout=20):
+                names.append(reply.text)
+                if len(names) == 3:
+                    limit.reschedule(asyncio.get_running_loop().time() + 1)
+    print(*sorted(names))
 
 
 async def main(role, file, *capabilities):

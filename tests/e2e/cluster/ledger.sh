@@ -108,6 +108,9 @@ signal_replicas() {
   for name in "${replicas[@]}"; do kill "-$1" "${pid_of[$name]}"; done
 }
 surge() { signal_replicas USR2 && rest_ms 500; }
+# The backlogs of the direct agents make calls to the replicas time out, which the routers rightly report. Those of the
+# clients are for the sink, so every replica stays healthy.
+surge_from_clients() { kill -USR2 "${pid_of[python]}" "${pid_of[node]}" && rest_ms 500; }
 start_long_calls() { kill -HUP "${pid_of[a]}" && rest_ms 300; }
 
 # ---- Planned operations.

@@ -122,7 +122,7 @@ inject() {
     crash | isolate) target=r$n ms=$((3000 + ms / 2)) ;; # The other routers must have time to notice.
     *) target=r$n ;;
   esac
-  surge
+  if degrades "$kind"; then surge_from_clients; else surge; fi
   [ "$kind" != reset_clients ] || rest_ms 2500 # The backlog must no longer be in transit.
   # Even a graceful restart is not planned here, because the site may not have recovered from the previous fault.
   record_fault "$kind" "$target" false "fault_$kind" "$target"

@@ -15,10 +15,9 @@ hold: {time-ms: 10000}
 YAML
 start_router r 1
 socket=/run/r/local/local
-agent_file() { ask agent token "$(agent "$1")" --tenant 1 --router "$2" --file "$work/$1.agent" >/dev/null; }
-agent_file near $socket
-agent_file far 10.77.1.1
-agent_file ear $socket
+file_for r near $socket
+file_for r far 10.77.1.1
+file_for r ear $socket
 ask pass create e2e/test/fleet --tenant 1 --offer echo --router 10.77.1.1 --file "$work/fleet.agent" >/dev/null
 # as HOST SHORT COMMAND...
 as() { in_host "$1" "$sluice" "${@:3}" --file "$work/$2.agent"; }
@@ -70,7 +69,7 @@ stop fleet
 # ---- Keys for payloads.
 echo "1: $(printf '%064d' 7)" >"$work/keys"
 for short in sealed sealer; do
-  agent_file $short $socket
+  file_for r $short $socket
   echo "payload-keys: $work/keys" >>"$work/$short.agent"
 done
 listen - sealed
@@ -79,7 +78,7 @@ check "a plain one is refused" refused 'same payload-keys' as - near ask "$(agen
 check "send does not send in the clear" refused 'cannot be encrypted' as - sealer send "$(agent sealed)"
 
 # ---- Messages that the router holds until their receiver registers.
-agent_file late $socket
+file_for r late $socket
 # Source guard lets them pass only while their sender is there.
 run_as - near send "$(agent late)" --count 5 --wait-notices 60 --file "$work/near.agent"
 wait_for gets 5 .dataplane.tables.held status

@@ -15,9 +15,8 @@ side_by_side
 start_cluster 'r s t' 'role: trunk' "capabilities: [{address: work, policy: least}]
 leases: {restart-grace-s: 1}
 rules: [{name: no-markup, tenant: 1, literal: '$markup', action: drop}]"
-agent_file() { ask agent token "$(agent "$1")" --tenant 1 --router "${2:-10.77.1.1}" --file "$work/$1.agent"; }
-for name in busy idle bob shop; do agent_file $name; done
-agent_file files 10.77.2.1
+for name in busy idle bob shop; do file_for r $name 10.77.1.1; done
+file_for r files 10.77.2.1
 start_console r
 start_browser
 wait_for agrees r

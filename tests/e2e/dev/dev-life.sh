@@ -138,7 +138,9 @@ mount -t tmpfs -o size=32k tmpfs small
 refuses "a full disk" 1 'is full.*--dir|No space' dev --dir small -- true
 echo 'nonsense: 1' >>kept/sluice.yaml
 refuses "a broken file" 1 'sluice.yaml:[0-9]+.*delete it' dev --dir kept
-refuses "a processor without AVX2" 1 "AVX2.*'host'" "${as_user[@]}" GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2 sluice dev
+if [ "$(uname -m)" = x86_64 ]; then
+  refuses "a processor without AVX2" 1 "AVX2.*'host'" "${as_user[@]}" GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2 sluice dev
+fi
 rm "$prefix/sbin/sluice-gateway"
 is "without the gateway it warns, and runs" \
   "$(dev -- sh -c 'sluice ask @dev/echo --data "[$SLUICE_URL]"' 2>&1 | grep -oE 'install.*|\[.*' | xargs)" \

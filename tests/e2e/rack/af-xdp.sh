@@ -37,10 +37,9 @@ forward() {
 forward "out of the AF_XDP port" h2 10.77.2.1 h1 10.77.1.1
 forward "into it, IPv6" h1 '[fd77:1::1]' h2 '[fd77:2::1]'
 
-agent_file() { ask agent token "$(agent "$1")" --tenant 1 --router "$2" --file "$work/$1.agent"; }
-agent_file echo 10.77.1.1
-agent_file four 10.77.2.1
-agent_file six '[fd77:2::1]'
+file_for r echo 10.77.1.1
+file_for r four 10.77.2.1
+file_for r six '[fd77:2::1]'
 start_in h1 echo "$build/tests/unit/include/sdk/echo-agent" "$work/echo.agent"
 wait_for gets 1 '.members | length' agent resolve echo
 head -c 300000 /dev/urandom | base64 -w 0 >"$work/document"

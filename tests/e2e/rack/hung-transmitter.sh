@@ -6,6 +6,7 @@
 . "$source_root/tests/support/nic.sh"
 prepare_nics 2
 for n in 1 2 4; do add_nic $n mlx5; done
+touch /run/nics/4/one-queue # as port p4 configures it
 add_nic 3 mlx5 h2
 ip -n h2 link add switch up type bridge
 ip -n h2 address flush dev wire2
@@ -39,6 +40,7 @@ becomes "the last member is reopened, too" 3 resets both
 check "and the bond answers again" wait_for wait_handled h2 10.77.2.1
 
 # The only worker of p4 has its first queue.
+check "a port with one receive queue answers" wait_for wait_handled h4 10.77.4.1
 set_transmitter 4 broken 0
 becomes "a port with one hung queue is reopened" 1 resets p4
 check "a hang that returns is reported" \

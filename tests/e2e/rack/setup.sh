@@ -37,6 +37,7 @@ collect setup
 check "Ctrl-C takes the changes back" logged setup 'were rolled back'
 check "so that there is no configuration" not test -e /etc/sluice/sluice.yaml
 check "and no router" refused 'cannot reach the control plane' ask tenant list
+check "not even a daemon that was still starting" not pgrep -af '^sluice-[a-z]+ --config'
 check "without a free card, setup starts a local router" says 0 'a first request was answered' setup
 start echo "$sluice" answer echo --file $first/echo.agent
 wait_for logged echo answering

@@ -1,13 +1,10 @@
 #!/usr/bin/env bash
 # The router starts without NICs and bond members that are missing or fail, reports them, and opens them later.
-# shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
-. "$(dirname "$0")/../router.sh"
+# shellcheck source=tests/e2e/server/ports.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/ports.sh"
 # shellcheck source=tests/support/nic.sh
 . "$source_root/tests/support/nic.sh"
 prepare_nics 2
-shown() { get ".ports[0] | $2" port show "$1"; }
-commit() { ask config "$@" >"$work/out" && ask config commit; }
-rejects() { refused "$1" commit "${@:2}" && ask config discard; }
 reports() { mentions "$1" get '.problems[].message' status; }
 # lint: allow limit: one try of a poll
 pings() { in_host "h$1" ping -q -c 1 -W 1 "10.77.$1.1"; }

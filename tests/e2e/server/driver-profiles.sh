@@ -1,14 +1,11 @@
 #!/usr/bin/env bash
 # The life of a port on each driver of tests/support/drivers.tsv: setup, start, traffic, an MTU change, disable and
 # enable, and a restart. One router has a simulated NIC for each row.
-# shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
-. "$(dirname "$0")/../router.sh"
+# shellcheck source=tests/e2e/server/ports.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/ports.sh"
 # shellcheck source=tests/support/nic.sh
 . "$source_root/tests/support/nic.sh"
 prepare_nics 2
-shown() { get ".ports[0] | $2" port show "$1"; }
-commit() { ask config "$@" >"$work/out" && ask config commit; }
-rejects() { refused "$1" commit "${@:2}" && ask config discard; }
 mapfile -t drivers < <(driver_rows | cut -f1)
 # each FUNCTION: calls it with $n and $name of every NIC.
 each() { for n in "${!drivers[@]}"; do name=${drivers[n]} && "$1"; done; }

@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
 # Driver counters, link settings and disabled ports, and a driver that hangs or stops transmitting. AF_PACKET ports act
 # as NICs with the help of tests/support/simulated_driver.cpp.
-# shellcheck source=tests/e2e/router.sh disable=SC2317  # functions are called by name
-. "$(dirname "$0")/../router.sh"
+# shellcheck source=tests/e2e/server/ports.sh disable=SC2317  # functions are called by name
+. "$(dirname "$0")/ports.sh"
 for n in 1 2; do
   host "h$n"
   veth - "eth$n" "h$n" eth0
@@ -23,11 +23,8 @@ start systemd "$source_root/tests/e2e/service_manager.py" "$work/notify"
 wait_for logged systemd listening
 NOTIFY_SOCKET=$work/notify LD_PRELOAD="${LD_PRELOAD:-} $build/tests/support/libsimulated_driver.so" start_dataplane r
 start_controlplane r
-shown() { get ".ports[0] | $2" port show "$1"; }
 shows() { ask port show "$1" >"$work/out" && grep -E "$2" "$work/out"; }
 problem() { get "[.problems[] | select(.name == \"$1\") | .check] | join(\",\")" status; }
-commit() { ask config "$@" >"$work/out" && ask config commit; }
-rejects() { refused "$1" commit "${@:2}" && ask config discard; }
 losses='"\(.missed) \(.losses.rx_overflows) \(.losses.rx_errors) \(.losses.tx_errors)"'
 fec='[.nics[].fec] | join(" ")'
 

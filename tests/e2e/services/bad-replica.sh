@@ -5,7 +5,7 @@
 . "$(dirname "$0")/service.sh"
 
 replica() {
-  agent_file "$1" 10.77.2.1
+  file_for r "$1" 10.77.2.1
   start_in h2 "$1" "${service[@]}" replica "$work/$1.agent" "$1"
 }
 # paced NAME TO COUNT
@@ -14,7 +14,7 @@ paced() {
   collect "$1"
   note "$1: $(outcome "$1" tojson)"
 }
-agent_file teller 10.77.1.1
+file_for r teller 10.77.1.1
 tell() { start_in h1 teller "$sluice" ask "$(agent "$1")" --file "$work/teller.agent" --data "$2"; }
 
 for name in good1 good2 failing; do replica $name; done

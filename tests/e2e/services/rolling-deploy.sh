@@ -10,7 +10,7 @@ deploy() {
   local language=$1 n first unclean=0
   shift
   for ((n = 1; n <= replacements + 3; ++n)); do
-    agent_file "$language$n" 10.77.2.1
+    file_for r "$language$n" 10.77.2.1
     start_in h2 "$language$n" "$@" "$work/$language$n.agent" "$language$n"
     wait_for members work $((n > 3 ? 4 : n))
     if [ $n = 3 ]; then

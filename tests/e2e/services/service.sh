@@ -13,8 +13,7 @@ capabilities:
   - {address: least, policy: least}
 YAML
 start_router r 1 2
-agent_file() { ask agent token "$(agent "$1")" --tenant 1 --router "$2" --file "$work/$1.agent" >"$work/out"; }
 members() { gets "$2" '.members | length' agent resolve "$1"; }
 # outcome NAME FILTER: from the last line of a program that has asked.
 outcome() { tail -n 1 "$work/$1.log" | jq -r "$2"; }
-agent_file asker 10.77.1.1
+file_for r asker 10.77.1.1
