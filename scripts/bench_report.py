@@ -65,7 +65,9 @@ def cpu_of_machine():
         for line in lines:
             key, _, value = line.partition(":")
             if key.strip() == "model name":
-                model, count = value.strip(), count + 1
+                model = value.strip()
+            elif key.strip() == "processor":
+                count += 1
             elif key.strip() == "model":
                 number = value.strip()
             elif key.strip() == "cpu family":

@@ -28,7 +28,12 @@ FORWARDERS: dict[str, Query] = {
     "Sluice": ("router_cycles_per_message", {}),
     "l3fwd": ("l3fwd_cycles_per_packet", {}),
     "testpmd 5tswap": ("testpmd_cycles_per_packet", {"mode": "5tswap"}),
-    "testpmd io": ("testpmd_cycles_per_packet", {"mode": "io"}),
+}
+DEFAULT_SETTING: Params = {"huge_pages": True, "router_burst": None}
+SETTINGS: dict[str, Params] = {
+    "Huge pages": DEFAULT_SETTING,
+    "Huge pages, `burst: 64`": {"huge_pages": True, "router_burst": 64},
+    "Small pages": {"huge_pages": False, "router_burst": None},
 }
 FLOWS = (4096, 100_000)
 LINKS = {"veth": "None", "2": "2 ms", "20": "20 ms", "20:0.5": "20 ms, 0.5 % loss"}
@@ -62,8 +67,8 @@ TOKEN_LINKS = [f"{delay}{loss}" for delay in (2, 20, 100) for loss in ("", ":0.1
 TOKEN_COLUMNS = [(streams, system) for streams in (40, 400) for system in ("Sluice", "gRPC")]
 
 
-def forwarders(data: Recorded, flows: int, huge_pages: bool = True) -> dict[str, Result]:
-    return {label: data.find(name, {**params, "flows": flows, "huge_pages": huge_pages})
+def forwarders(data: Recorded, flows: int, setting: Params = DEFAULT_SETTING) -> dict[str, Result]:
+    return {label: data.find(name, {**params, **setting, "flows": flows})
             for label, (name, params) in FORWARDERS.items()}
 
 
@@ -98,9 +103,9 @@ def table(headings: list[str], rows: list[Row]) -> str:
 
 def tables(data: Recorded) -> dict[str, str]:
     return {
-        "forwarding": table(["Cycles per message", *FORWARDERS], [
-            [f"{'Huge' if huge else 'Small'} pages, {flows:,} flows", *forwarders(data, flows, huge).values()]
-            for huge in (True, False) for flows in FLOWS]),
+        "forwarding": table(["Cycles per message", "Flows", *FORWARDERS], [
+            [label if flows == FLOWS[0] else "", f"{flows:,}", *forwarders(data, flows, setting).values()]
+            for label, setting in SETTINGS.items() for flows in FLOWS]),
         "calls": table(["Workload", "Delay", *CALLERS], [
             [label if link == links[0] else "", LINKS[link], *callers(data, query, link).values()]
             for label, query, links in CALLS for link in links]),

@@ -35,7 +35,7 @@ OFFER = Datagram(3, CAPABILITY | NOTIFY, frame_flags=8, has_payload=True)
 ACCEPT = Datagram(4)
 
 # How many of 64 calls are of each kind, and their datagrams. A caller that calls again acknowledges a reply with its
-# next request, and needs one offer for 32 requests to a capability (include/sdk/core/engine/caller/runs.hpp).
+# next request, and needs one offer for 32 requests to a capability (include/sdk/core/engine/caller/slot_table.hpp).
 CALLS = (
     (16, [REQUEST, REPLY]),  # by name, again
     (8, [REQUEST, REPLY, ACKNOWLEDGEMENT]),  # by name, once

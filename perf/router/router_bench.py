@@ -68,6 +68,7 @@ def options_of(words):
     parser.add_argument("--workers", type=numbers, help="default: 1, and without --traffic also 2")
     parser.add_argument("--senders", type=int, default=1000,
                         help="agents that send; with source guard each is looked up; default: 1000")
+    parser.add_argument("--burst", type=int, help="the routers' dataplane.burst; default: the router's own")
     parser.add_argument("--route-image", action="store_true",
                         help="routes in a route image; default: in the table, for up to a million agents")
     parser.add_argument("--instructions", action="store_true",
@@ -109,10 +110,14 @@ def options_of(words):
     if options.l3fwd_sources and not l3fwd.has_sources(options.l3fwd_sources):
         parser.error(f"--l3fwd-sources: {options.l3fwd_sources} does not contain the sources of l3fwd")
     options.l3fwd_sources = options.l3fwd_sources or l3fwd.SOURCES
+    if options.instructions and options.burst:
+        parser.error("--instructions counts only with the default burst size")
     if options.instructions:
         options.huge_pages, options.no_testpmd, options.no_l3fwd = "off", True, True
-        if options.traffic is None:  # Rules are compiled for the real CPU, whose features Valgrind may lack.
-            options.kinds = [kind for kind in options.kinds if kind.rules is None]
+        # Rules are compiled for the real CPU, whose features Valgrind may lack. The hosts of a fleet take too long to
+        # resolve under Valgrind, because they can be added only while their port receives messages.
+        if options.traffic is None:
+            options.kinds = [kind for kind in options.kinds if kind.rules is None and kind.name != "fleet"]
     return options
 
 
@@ -204,6 +209,8 @@ class Bench:
                      "routes": routes, "eal-args": ["--telemetry"]}
         if cpus()[0] not in cores:  # poll needs a core for the other threads
             dataplane |= {"manager-core": cpus()[0], "idle": "poll"}
+        if self.options.burst:
+            dataplane["burst"] = self.options.burst
         if kind.capabilities:
             dataplane["members"] = max(131072, agents)
         device = "net_pcap0," + ",".join(f"rx_pcap={file}" for file in files) + ",infinite_rx=1"
@@ -469,6 +476,7 @@ class Bench:
         for program in self.programs:
             params = {key: value for key, value in program.params.items() if value != ""}
             params |= {"huge_pages": self.huge} | program.facts | self.ratios(program)
+            params |= {"router_burst": self.options.burst} if self.options.burst else {}
             print(json.dumps({"name": program.name, "params": params, "unit": unit, "min": min(program.samples),
                               "median": statistics.median(program.samples), "max": max(program.samples),
                               "runs": len(program.samples)}), flush=True)
