@@ -114,10 +114,10 @@ std::uint16_t LocalPort::transmit(std::uint16_t /*port*/, std::uint16_t /*queue*
                                   rte_mbuf** frames, std::uint16_t n, void* self) {
   auto& port = *static_cast<LocalPort*>(self);
   port.sending_.begin();
-  const std::uint64_t attached = port.attached_.load(std::memory_order_acquire);
+  const std::uint64_t reachable = port.reachable_.load(std::memory_order_acquire);
   std::uint64_t reached = 0;
   for (std::uint16_t i = 0; i < n; ++i) {
-    const std::uint64_t receivers = port.receivers_of(*frames[i], attached);
+    const std::uint64_t receivers = port.receivers_of(*frames[i], reachable);
     reached |= receivers;
     if (receivers == 0) [[unlikely]]
       port.refuse(*frames[i]);
@@ -136,13 +136,13 @@ std::uint16_t LocalPort::transmit(std::uint16_t /*port*/, std::uint16_t /*queue*
 }
 
 std::uint64_t LocalPort::receivers_of(const rte_mbuf& frame,
-                                      std::uint64_t attached) const noexcept {
+                                      std::uint64_t reachable) const noexcept {
   const MacAddress to =
       load<EthernetHeader>(rte_pktmbuf_mtod(&frame, const std::uint8_t*)).destination;
-  if ((to[0] & 1) != 0) return attached;
+  if ((to[0] & 1) != 0) return reachable;
   const bool is_program = std::equal(to.begin(), to.end() - 1, agent::kFirstProgramMac.begin());
   if (!is_program || to[5] >= kMostPrograms) return 0;
-  const std::uint64_t program = attached & std::uint64_t{1} << to[5];
+  const std::uint64_t program = reachable & std::uint64_t{1} << to[5];
   return program != 0 && is_for_earlier(programs_[to[5]].greeting, frame) ? 0 : program;
 }
 

@@ -308,6 +308,8 @@ Status LocalPort::attach(Program& program, unsigned number, UniqueFd connection)
   program.user = peer_of(connection.get()).uid;
   program.since_ns = monotonic_ns();
   program.connection = std::move(connection);
+  // Both pair with the acquire loads in receive() and transmit().
+  reachable_.fetch_or(std::uint64_t{1} << number, std::memory_order_release);
   attached_.fetch_or(std::uint64_t{1} << number, std::memory_order_release);
   // If this fails, the program has ended, which its connection reports.
   const int handed = memory.get();
@@ -345,6 +347,8 @@ bool LocalPort::let_all_go() {
   for (unsigned number = 0; number < kMostPrograms; ++number) {
     Program& program = programs_[number];
     if (!program.is_leaving) continue;
+    // Relaxed: the fence in let_go() follows before the memory is freed.
+    reachable_.fetch_and(~(std::uint64_t{1} << number), std::memory_order_relaxed);
     const bool is_read = !program.from.has_input() || monotonic_ns() >= program.leaves_by_ns;
     if (!program.is_let_go && is_read) let_go(number);
     if (!program.is_let_go || !receiving_.has_ended(program.received_at) ||

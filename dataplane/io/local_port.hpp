@@ -117,7 +117,7 @@ class LocalPort {
   static std::uint16_t transmit(std::uint16_t port, std::uint16_t queue, rte_mbuf** frames,
                                 std::uint16_t n, void* self);
   std::uint16_t receive_from(Program& program, rte_mbuf** frames, std::uint16_t most) noexcept;
-  std::uint64_t receivers_of(const rte_mbuf& frame, std::uint64_t attached) const noexcept;
+  std::uint64_t receivers_of(const rte_mbuf& frame, std::uint64_t reachable) const noexcept;
   void copy_to(Program& program, const rte_mbuf& frame) noexcept;
   void refuse(const rte_mbuf& frame) noexcept;
 
@@ -159,6 +159,8 @@ class LocalPort {
 
   // Bits of the programs that workers may use. Written by the thread.
   alignas(kCacheLineBytes) std::atomic<std::uint64_t> attached_ = 0;
+  // Those of them that still get frames. The others have ended, and their last frames are unread.
+  std::atomic<std::uint64_t> reachable_ = 0;
   // The answers to messages for programs that have gone, as a ring from the worker that sends to
   // the one that receives. A free place is null. Each request of a burst needs its own answer.
   std::array<std::atomic<rte_mbuf*>, 32> answers_{};

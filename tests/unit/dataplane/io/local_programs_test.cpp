@@ -189,6 +189,21 @@ TEST_F(LocalPrograms, MessagesForAProgramThatHasEndedAreRefused) {
   EXPECT_EQ(refusal.size(), sizeof(PortUnreachable));
 }
 
+TEST_F(LocalPrograms, MessagesAreRefusedWhileTheLastFramesOfAProgramAreUnread) {
+  Message sent;
+  {
+    Program program(folder_ + "/port");
+    program.send(message(program.greeting, false));
+    sent = message(program.greeting, true);
+  }
+  // The port greets only after it has seen the end of the first one.
+  const Program next(folder_ + "/port");
+  send(sent);
+  std::vector<std::uint8_t> received = receive();
+  if (received.size() == sizeof(Message)) received = receive();
+  EXPECT_EQ(received.size(), sizeof(PortUnreachable));
+}
+
 TEST_F(LocalPrograms, EachMessageOfABurstIsRefused) {
   Message sent = message(Program(folder_ + "/port").greeting, true);
   sent[5] ^= 2;                              // No program has ever had this MAC address.
