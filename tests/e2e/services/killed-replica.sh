@@ -29,7 +29,7 @@ survives() {
   wait_for gets 2 '.members | length' agent resolve "$1"
   watch_for_notice "${4%/*}" "${4#*/}"
   is "$1: no call fails" \
-    "$(in_host "$2" "${program[@]}" "${7:-eager}" "$work/$1-caller.agent" "$1" "${pid_of[$1-a]}")" 0
+    "$(in_host "$2" "${program[@]}" "${7:-eager}" "$work/$1-caller.agent" "$1" "${pid_of[$1-a]}" "$6")" 0
   notice_arrives "$1: the caller gets a notice"
   collect "$1-a"
 }
@@ -37,8 +37,8 @@ start_gateway g 8080 plain
 survives http "$(gateway_place g)" "${url_of[g]}" r/gateway - /run/r/local/local http
 survives plaintext h1 10.77.1.1 r/p1 h2 10.77.2.1 repeatable 2
 export SLUICE_REROUTE_EAGER=1
-survives far-local h2 10.77.2.1 s/p2 - /run/r/local/local
-survives near h1 10.77.1.1 r/p1 h1 10.77.1.1
+PAUSE=${pid_of[r-cp]} survives far-local h2 10.77.2.1 s/p2 - /run/r/local/local
+PAUSE=${pid_of[r-cp]} survives near h1 10.77.1.1 r/p1 h1 10.77.1.1
 survives far h1 10.77.1.1 r/p1 h2 '[fd77:2::1]'
 survives local - /run/r/local/local r/local - /run/r/local/local
 survives client "$(gateway_place g)" "${url_of[g]}" r/gateway - /run/r/local/local

@@ -123,6 +123,33 @@ INSTANTIATE_TEST_SUITE_P(ClosedPorts, MovingRequests,
                                            std::pair(SLUICE_EAGER, 5000),
                                            std::pair(SLUICE_REPEATABLE, 5000)));
 
+// The parameter is the size of an eager request.
+class EagerRequests : public ClosedPorts, public ::testing::WithParamInterface<std::size_t> {};
+
+// A busy control plane delays the report, and the host's rate limit suppresses all further ones.
+TEST_P(EagerRequests, MoveAfterOneLateReport) {
+  warm_up(kEager);
+  kill_first();
+  ask(request(kEager, GetParam()));
+  run(kNsPerSecond);
+  report(first_.at(0));
+  run(5 * kRoundTripNs);
+  EXPECT_EQ(succeeded_, 1U);
+  EXPECT_EQ(members_[1].begun, 1U);
+}
+
+TEST_P(EagerRequests, AreSentAgainIfTheirReplicaAnswersTheProbe) {
+  warm_up(kEager);
+  world_.loses = [](const std::string&) { return true; };
+  ask(request(kEager, GetParam()));
+  world_.loses = nullptr;
+  run(10 * kRoundTripNs);
+  EXPECT_EQ(succeeded_, 1U);
+  EXPECT_EQ(members_[0].begun, 1U);
+  EXPECT_EQ(members_[1].begun, 0U);
+}
+INSTANTIATE_TEST_SUITE_P(ClosedPorts, EagerRequests, ::testing::Values(2, 100, 2000, 10'000));
+
 // A small plaintext request that is repeatable goes to the capability, in place of its offer.
 class DirectRequests : public ClosedPorts {
  protected:

@@ -283,7 +283,12 @@ void Calls::send_to(Call& call, Peer& peer, std::uint64_t now_ns) {
   if (inputs_.options.compresses && !peer.knows_features()) peer.request_probe();
   peer.request_timeout(call.options.silence_ns);
   auto& sending = call.state.emplace<Sending>(Sending{{.peer = &peer}, message.get(), offers});
-  if (call.follows_closed_port()) sending.first_fragments.emplace(inputs_.options);
+  if (call.follows_closed_port()) {
+    sending.first_fragments.emplace(inputs_.options);
+    // Each copy would need its own ICMP error, and hosts limit those. A repeatable request does not
+    // depend on them, because it also moves after a timeout.
+    message->avoids_copies = !call.has(SLUICE_REPEATABLE);
+  }
   call.attempts.started_ns = now_ns;
   peer.sender().add(std::move(message));
   update(call, now_ns);

@@ -55,6 +55,7 @@ struct Outgoing : InBlock {
   std::uint16_t trailer_bytes = 0;
   bool may_have_trailer = false;  // MessageSource::settle_trailer() decides about it.
   bool isolates_trailer = false;  // Routers can read the fragments, so the block starts a new one.
+  bool avoids_copies = false;     // A timeout causes a short probe instead of a retransmission.
   Payload payload;
   std::uint64_t transfer = 0;  // set by the Sender, except for replies, parts and cancellations
   MessageSource* source = nullptr;  // is null for replies, parts and cancellations

@@ -252,8 +252,8 @@ bool Sender::advance(std::uint64_t now_ns) {
 }
 
 // Long probes would add to an overload, and are wasted on a dead peer. This sends a short probe for
-// the oldest packet instead, whose acknowledgement shows what is lost. Returns false if that packet
-// is short anyway.
+// the oldest packet instead, whose acknowledgement shows what is lost. Returns false if a copy of
+// that packet is as good.
 bool Sender::probe_briefly() {
   for (std::size_t i = 0; i < log_.size(); ++i) {
     if (log_[i].message == nullptr || !log_[i].is_short_probe) continue;
@@ -261,11 +261,14 @@ bool Sender::probe_briefly() {
     size_.record_outage(timed_out_ns_);
   }
   forget_settled();
-  if (log_.empty() ||
-      datagram_bytes({log_.front().message, log_.front().bytes}) <= PathSize::kLeast)
+  if (log_.empty()) return false;
+  const Sent& oldest = log_.front();
+  // The probe repeats the packet's last byte, which must not be the first one of the message.
+  const bool avoids_copy = oldest.message->avoids_copies && oldest.bytes.to > 1;
+  if (!avoids_copy && datagram_bytes({oldest.message, oldest.bytes}) <= PathSize::kLeast)
     return false;
   wants_short_probe_ = false;
-  short_probe_for_ = log_.front();
+  short_probe_for_ = oldest;
   return true;
 }
 
@@ -277,7 +280,11 @@ void Sender::probe(std::uint64_t now_ns) {
   timed_out_ns_ = now_ns;
   path_.timed_out();
   probes_ = 0;  // those left over were for messages that have ended
-  if ((path_.has_small_share() || path_.tries() > kMaxLongProbes) && probe_briefly()) return;
+  const Outgoing* oldest = log_.front().message;
+  const bool avoids_copies = oldest != nullptr && oldest->avoids_copies && oldest->heard_ns == 0;
+  if ((avoids_copies || path_.has_small_share() || path_.tries() > kMaxLongProbes) &&
+      probe_briefly())
+    return;
   wants_short_probe_ = path_.tries() >= 2;
   std::uint32_t packet = next_packet_ - static_cast<std::uint32_t>(log_.size());
   for (std::size_t i = 0; i < log_.size(); ++i, ++packet) {
