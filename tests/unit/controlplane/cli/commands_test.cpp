@@ -266,7 +266,12 @@ TEST_F(Commands, StatusSaysWhatIsMissing) {
 TEST_F(Commands, StatusWaitsForAControlPlaneThatDoesNotAnswerYet) {
   router_.state().error = {grpc::DEADLINE_EXCEEDED, ""};
   EXPECT_EQ(router_.run({"status", "--wait", "100ms"}).status, kFailed);
-  EXPECT_GT(router_.state().requests.size(), 2u);
+  int pauses = 0;
+  const auto answer_after_three = [&] {
+    if (++pauses == 3) router_.state().error = grpc::Status::OK;
+  };
+  EXPECT_EQ(router_.run({"status", "--wait", "600"}, false, answer_after_three).status, kDone);
+  EXPECT_EQ(pauses, 3);
 }
 
 TEST_F(Commands, StatusWaitsUntilEveryHostWasLookedFor) {
@@ -276,15 +281,18 @@ TEST_F(Commands, StatusWaitsUntilEveryHostWasLookedFor) {
   registry.set_hosts_resolving(1234);
   const auto ran = router_.run({"status", "--wait", "50ms"}, true);
   EXPECT_EQ(ran.status, kFailed);
-  EXPECT_NE(ran.err.find("\rwaiting for: the kernel to resolve 1,234 of 20,000 hosts\x1b[K"),
-            std::string::npos)
-      << ran.err;
   EXPECT_TRUE(ran.err.ends_with(
       "sluice: timed out while waiting for the kernel to resolve 1,234 of 20,000 hosts\n"))
       << ran.err;
   EXPECT_NE(ran.out.find("1,234 of 20,000 are still being resolved"), std::string::npos) << ran.out;
   // Without waiting that is no mistake.
   EXPECT_EQ(router_.run({"status"}).status, kDone);
+  const auto waited =
+      router_.run({"status", "--wait", "600"}, true, [&] { registry.set_hosts_resolving(0); });
+  EXPECT_EQ(waited.status, kDone);
+  EXPECT_NE(waited.err.find("\rwaiting for: the kernel to resolve 1,234 of 20,000 hosts\x1b[K"),
+            std::string::npos)
+      << waited.err;
 }
 
 TEST_F(Commands, ColoursOnATerminalOnly) {

@@ -226,15 +226,10 @@ FakeControlPlane::~FakeControlPlane() {
   std::filesystem::remove_all(folder_);
 }
 
-Ran FakeControlPlane::run(std::vector<std::string> words, bool terminal) const {
-  words.insert(words.begin(), {"--socket", socket_});
-  return run_words(std::move(words), terminal);
-}
-
 namespace {
 
 Ran run_in(const std::string& default_config, const std::vector<std::string>& words, bool terminal,
-           Broken broken) {
+           Broken broken, const std::function<void()>& during_pause = {}) {
   Ran ran;
   Environment environment;
   environment.out = [&](std::string_view text) {
@@ -246,7 +241,9 @@ Ran run_in(const std::string& default_config, const std::vector<std::string>& wo
   environment.terminal = terminal;
   environment.release = "1.2.3";
   environment.commit = "0123abcd";
-  environment.sleep = [](std::chrono::nanoseconds) {};
+  environment.sleep = [&](std::chrono::nanoseconds) {
+    if (during_pause) during_pause();
+  };
   environment.edit = [](const std::string& file) {
     std::ofstream(file, std::ios::app) << "log: {level: warn}  # edited\n";
     return 0;
@@ -258,6 +255,12 @@ Ran run_in(const std::string& default_config, const std::vector<std::string>& wo
 }
 
 }  // namespace
+
+Ran FakeControlPlane::run(std::vector<std::string> words, bool terminal,
+                          const std::function<void()>& during_pause) const {
+  words.insert(words.begin(), {"--socket", socket_});
+  return run_in("/nowhere/sluice.yaml", words, terminal, {}, during_pause);
+}
 
 Ran run_words(std::vector<std::string> words, bool terminal, Broken broken) {
   return run_in("/nowhere/sluice.yaml", words, terminal, broken);

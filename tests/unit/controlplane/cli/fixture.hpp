@@ -6,6 +6,7 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -119,7 +120,9 @@ class FakeControlPlane {
 
   FakeState& state() noexcept { return state_; }
   const std::string& socket() const noexcept { return socket_; }
-  Ran run(std::vector<std::string> words, bool terminal = false) const;
+  // Calls `during_pause` whenever the command would sleep.
+  Ran run(std::vector<std::string> words, bool terminal = false,
+          const std::function<void()>& during_pause = {}) const;
 
  private:
   struct Services;

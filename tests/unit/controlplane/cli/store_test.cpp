@@ -214,14 +214,16 @@ Ran estimate(std::vector<std::string> more) {
 TEST(StoreEstimate, TextAndJson) {
   const std::vector<std::string> words = {"--agents", "1M", "--capabilities", "1000",
                                           "--memory", "1G", "--caches"};
+  // DPDK aligns its buffers and buckets to 128 bytes on arm64.
+  const std::string name = cpu::kDpdkLineBytes == 64 ? "store-estimate" : "store-estimate-arm64";
   const auto text = estimate(words);
   EXPECT_EQ(text.status, kDone) << text.err;
-  EXPECT_EQ(text.out, golden("store-estimate.out", text.out));
+  EXPECT_EQ(text.out, golden(name + ".out", text.out));
   auto with_json = words;
   with_json.emplace_back("--json");
   const auto json = estimate(with_json);
   EXPECT_TRUE(nlohmann::json::accept(json.out));
-  EXPECT_EQ(json.out, golden("store-estimate.json", json.out));
+  EXPECT_EQ(json.out, golden(name + ".json", json.out));
 }
 
 // The block that was printed, in a configuration file: with the cores and ports that are there.
