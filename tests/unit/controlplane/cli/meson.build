@@ -6,7 +6,7 @@ cli_test = executable('cli_test',
   'selector_test.cpp', 'store_test.cpp', 'text_test.cpp', 'traffic_test.cpp', 'bonds_test.cpp', 'console_test.cpp',
   'sample_limits.cpp', 'sample_services.cpp', 'revoke_test.cpp', 'backup_test.cpp', 'help_test.cpp',
   'guide_test.cpp', 'hints_test.cpp', 'apply_test.cpp', 'edit_test.cpp', 'edit_property_test.cpp',
-  'users_text_test.cpp', 'service_test.cpp',
+  'users_text_test.cpp', 'service_test.cpp', 'status_wait_test.cpp',
   dependencies: [cli_dep, pcap_dep, gtest_dep], override_options: grouped)
 test('cli', cli_test, protocol: 'gtest', suite: 'unit', timeout: 120, env: ['TZ=UTC', 'GRPC_VERBOSITY=NONE'])
 foreach size, variables : page_sizes
