@@ -74,7 +74,9 @@ def broadcast_violations(ledger, message):
         yield unexplained(ledger, "lost")
 
 
-def may_handle(message, process):
+def may_handle(ledger, message, process):
+    if ledger.has_old_gateways and process.is_client and process is message.sender and message.to.startswith("@"):
+        return True
     if message.is_record and not process.id:  # It was killed before it could record its topics.
         return True
     return message.is_for(process)
@@ -83,7 +85,7 @@ def may_handle(message, process):
 def message_violations(ledger, message, seal):
     if runs_too_often(ledger, message):
         yield "handled too often"
-    if not all(may_handle(message, ledger.processes[run["process"]]) for run in message.runs):
+    if not all(may_handle(ledger, message, ledger.processes[run["process"]]) for run in message.runs):
         yield "handled by the wrong agent"
     if not all(run["intact"] for run in message.runs):
         yield "damaged"

@@ -110,6 +110,7 @@ class Ledger:
         self.processes, self.messages, self.faults = {}, {}, []
         self.flushes = []  # The records of each flush.
         self.overflows = []
+        self.has_old_gateways = False  # Those of 0.6.0 let a moving client receive its own messages.
         self.probes, self.reports = [], []  # Their rows.
         self._queued = collections.defaultdict(list)
         for row in rows:
@@ -130,6 +131,8 @@ class Ledger:
                 self._start(Process(row["process"], row["client"], time))
             case "subscribed":
                 process.subscribed, process.id, process.topics = time, row["id"], row["topics"]
+            case "old_gateways":
+                self.has_old_gateways = True
             case "draining":
                 process.draining = time
             case "killed":

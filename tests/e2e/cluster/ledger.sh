@@ -115,6 +115,8 @@ start_long_calls() { kill -HUP "${pid_of[a]}" && rest_ms 300; }
 
 # ---- Planned operations.
 
+# operate FUNCTION TARGET...: runs the operation amid backlogs, and records it.
+operate() { surge && record_fault "$1" "${*:2}" true "$@"; }
 stop_cleanly() { stop "$1" && [ "$exit_status" = 0 ]; }
 boot() { start_dataplane "$1" && start_controlplane "$1"; }
 restart_gateway() { start_long_calls && stop_cleanly "$1" && run_gateway "$1"; }

@@ -25,8 +25,6 @@ is_at() { [[ $(ask_of "$2" agent list) = *"ledger/$1 "* ]]; }
 # lint: allow limit: a failback is delayed by up to 45 s on purpose
 await_failback() { wait_for 120 is_at "$@"; }
 
-operate() { surge && record_fault "$1" "${*:2}" true "$@"; }
-
 for ((round = 0; round < ${ROUNDS:-1}; round++)); do
   operate restart_gateway g1
   operate restart_gateway g2

@@ -18,7 +18,8 @@ class Kinds(unittest.TestCase):
     def test_each_fault_of_the_scenarios_has_a_scope(self):
         folder = pathlib.Path(ledger_faults.__file__).parent
         names = re.findall(r"^fault_(\w+)", (folder / "random-faults.sh").read_text(), re.MULTILINE)
-        names += re.findall(r"\boperate (\w+)", (folder / "planned-restarts.sh").read_text())
+        for planned in ("planned-restarts.sh", "../../previous_release/rolling_upgrade.sh"):
+            names += re.findall(r"\boperate (\w+)", (folder / planned).read_text())
         self.assertEqual(set(names), set(ledger_faults.KINDS))
 
 
@@ -242,6 +243,13 @@ class Receivers(LedgerTest):
             self.add("succeeded", CLIENT, call=call)
             self.now += 20
         self.expect(WRONG_AGENT, WRONG_AGENT)
+
+    def test_gateways_of_the_previous_release_excuse_only_the_own_message_of_a_client(self):
+        self.add("old_gateways", CLIENT)
+        self.handle(call := self.begin("request", "@turn", sender=CLIENT), [CLIENT])
+        self.add("succeeded", CLIENT, call=call)
+        self.call("request", "@turn", [SENDER])
+        self.expect(WRONG_AGENT)
 
     def test_a_broadcast_has_the_reply_of_each_healthy_replica(self):
         for _ in range(2):
