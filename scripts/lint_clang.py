@@ -57,7 +57,9 @@ class Options:
         if name in self.known:
             return self.known[name]
         nearest = sorted(self.known, key=lambda other: (-len(os.path.commonprefix([name, other])), other))
-        user = next((other for other in nearest if name in source_tree.with_includes([other])), nearest[0])
+        users = (other for other in nearest
+                 if f"--include={name}" in self.known[other] or name in source_tree.with_includes([other]))
+        user = next(users, nearest[0])
         return self.known[user] + ([] if name.endswith(".cpp") else ["-xc++-header"])
 
 
