@@ -177,7 +177,7 @@ async def stop(agent: sluice.Agent, runner: web.AppRunner | None, hurry: asyncio
     await asyncio.wait({answered, hurried}, timeout=STOP_S, return_when=asyncio.FIRST_COMPLETED)
     closed = asyncio.ensure_future(agent.close())  # the clients that still wait get an error
     await asyncio.wait({closed, hurried}, return_when=asyncio.FIRST_COMPLETED)
-    await agent.close(timeout=LAST_S)
+    await agent.close(timeout=LAST_S, strict=True)
     await asyncio.wait({closed, answered}, timeout=LAST_S)
 
 

@@ -215,7 +215,7 @@ class Bridge:
                     await self._serve(agent, server)
                 finally:
                     self._serving = None
-                    await agent.close(timeout=LAST_S)
+                    await agent.close(timeout=LAST_S, strict=True)
 
     def _check_tools(self, server: Server) -> None:
         if (tools := server.own.tools) is None:

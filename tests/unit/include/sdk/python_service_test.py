@@ -176,25 +176,29 @@ class AsyncTest(WithRouter, unittest.IsolatedAsyncioTestCase):
                 self.assertEqual(len(started), 2)
 
     async def test_a_timeout_does_not_interrupt_the_clean_up_of_a_handler(self):
-        async with self.agent("asker") as asker, self.agent("server", close_timeout_ms=600_000) as server:
-            begun, reported = asyncio.Event(), []
-            asker.serve(lambda message: reported.append(message.text))
+        for strict, own_s, call_s in (True, 1.5, 0), (False, 0, 2.5):
+            async with self.agent("asker") as asker, self.agent("server", close_timeout_ms=600_000) as server:
+                begun, reported = asyncio.Event(), []
 
-            @server.serve
-            async def hang(_):
-                try:
-                    begun.set()
-                    await asyncio.sleep(600)
-                finally:
-                    await asyncio.sleep(1.5)
-                    await server.send("python/test/asker/1", "saved")
+                @asker.serve
+                async def save(_):
+                    return await asyncio.sleep(call_s, "saved")
 
-            await asyncio.gather(asker.send(SERVER), begun.wait())
-            with self.assertLogs("sluice"):
-                await server.close(timeout=0)
-        self.assertEqual(reported, ["saved"])
+                @server.serve
+                async def hang(_):
+                    try:
+                        begun.set()
+                        await asyncio.sleep(600)
+                    finally:
+                        await asyncio.sleep(own_s)
+                        reported.append((await server.request("python/test/asker/1")).text)
 
-    async def test_a_timeout_also_ends_the_waits_for_a_silent_network(self):
+                await asyncio.gather(asker.send(SERVER), begun.wait())
+                with self.assertLogs("sluice"):
+                    await server.close(timeout=0, strict=strict)
+            self.assertEqual(reported, ["saved"], strict)
+
+    async def test_a_strict_timeout_also_ends_the_waits_for_a_silent_network(self):
         async with self.agent("asker") as asker, self.agent("server", close_timeout_ms=600_000,
                                                             accept_timeout_ms=600_000) as server:
             @server.serve
@@ -212,7 +216,7 @@ class AsyncTest(WithRouter, unittest.IsolatedAsyncioTestCase):
                 os.waitid(os.P_PID, self.router.pid, os.WSTOPPED)
                 others = asyncio.gather(server.publish({"topic": "news"}), server.flush(), return_exceptions=True)
                 with self.assertLogs("sluice"):
-                    await asyncio.wait_for(server.close(timeout=0), 8)
+                    await asyncio.wait_for(server.close(timeout=0, strict=True), 8)
                 await asyncio.wait_for(others, 8)
             finally:
                 self.router.send_signal(signal.SIGCONT)
