@@ -23,6 +23,7 @@ export class Input extends Message {
   readonly priority: number;
   readonly #call: Call;
   #metadata: Metadata | undefined;
+  #user: User | undefined;
 
   /** @internal */
   constructor(data: Uint8Array, call: Call) {
@@ -54,7 +55,7 @@ export class Input extends Message {
 
   /** The signed-in caller, or the user for whom the caller may act. Grant nothing if it is undefined. */
   get user(): User | undefined {
-    return userOf(this.#call.fields);
+    return this.#user ??= userOf(this.#call.fields);
   }
 
   set user(value: User | undefined) {

@@ -78,13 +78,13 @@ function unescaped(value: string): string {
 const encodedIn = ({metadata}: Fields) => typeof metadata === 'string' && metadata ? metadata : undefined;
 const textOf = ({service, name}: Pick<User, 'name' | 'service'>) => `${service}/${name}`;
 
-/** @internal */
+/** @internal Returns a copy that is not frozen, because middleware may add its own entries. */
 export function metadataOf(fields: Fields): Metadata {
   const entries = (encodedIn(fields)?.split(',') ?? []).filter((entry) => entry.includes('=')).map((entry) => {
     const at = entry.indexOf('=');
     return [entry.slice(0, at).trim(), unescaped(entry.slice(at + 1).trim())] as const;
   });
-  return Object.freeze(Object.fromEntries(entries));
+  return Object.fromEntries(entries);
 }
 
 /** @internal Returns a copy, so that a handler cannot change what its calls inherit. */

@@ -190,6 +190,16 @@ it('a test message has metadata, a user and their headers', () => {
     assert.deepEqual([message.metadata, message.user], [{a: 'b\n'}, {...ANN, name}]);
     assert.deepEqual(message.headers(), {'Sluice-Metadata': 'a=b%0A',
       'Sluice-For-User': `=?base64?${Buffer.from(`a/b/people/${name}`).toString('base64')}?=`});
-    assert.throws(() => message.metadata.a = 'c', TypeError);
   }
+});
+
+it('middleware may extend or replace the metadata and the user, which does not change what is passed on', () => {
+  const message = testing.message('', {metadata: {a: 'b'}, forUser: 'a/b/people/ann'});
+  const headers = message.headers();
+  (message.metadata ??= {}).started = 1;
+  (message.user ??= {}).name = 'eve';
+  assert.deepEqual([message.metadata, message.user.name], [{a: 'b', started: 1}, 'eve']);
+  assert.deepEqual(message.headers(), headers);
+  Object.assign(message, {metadata: 5, user: {id: 7}});
+  assert.deepEqual([message.metadata, message.user, message.headers()], [5, {id: 7}, headers]);
 });
