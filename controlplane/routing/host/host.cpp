@@ -378,7 +378,7 @@ void Host::try_again(std::uint16_t port) {
   std::vector<NeighborKey> usable;
   for (auto& [key, neighbor] : neighbors_) {
     if (key.port != port) continue;
-    if (neighbor.has_mac) neighbor.trusted_until_ns = now_ns_ + kTrustNs;
+    neighbor.trusted_until_ns = now_ns_ + kTrustNs;
     if (!neighbor.failed) continue;
     neighbor.state = NeighborState::kNone;
     neighbor.attempts = 0;

@@ -445,6 +445,23 @@ TEST_F(HostTest, ANeighborIsUsedAgainAsSoonAsThePortHasALink) {
   EXPECT_EQ(state("10.0.0.2"), NextHop::State::kFailed);
 }
 
+TEST_F(HostTest, ProbesWithoutALinkDoNotFailAHostThatIsStillUnknown) {
+  start();
+  host_.interface_seen({5, "sl-one", true, false});
+  host_.watch(ip("10.0.0.2"));
+  answer("10.0.0.2");
+  pass(2'500);
+  host_.interface_seen({5, "sl-one", true, true});
+  pass(500);
+  kernel_.asked.clear();
+  neighbor("10.0.0.2", NeighborState::kFailed, 0);
+  EXPECT_EQ(state("10.0.0.2"), NextHop::State::kResolving);
+  EXPECT_EQ(kernel_.asked.size(), 1u) << "the next round begins without a pause";
+  pass(3000);
+  neighbor("10.0.0.2", NeighborState::kFailed, 0);
+  EXPECT_EQ(state("10.0.0.2"), NextHop::State::kFailed) << "later probes count";
+}
+
 // The kernel has an entry for kHost from an agent that has left.
 class ReturningHostTest : public HostTest {
  protected:
