@@ -59,6 +59,8 @@ Trials::Trials(Run run, TrialLog log, const Method& method, Series& series, Read
 // Sends messages until the router has resolved the addresses of the hosts. A capture can contain
 // deliberate faults, so a loss that stays the same is accepted. It must last, because one family
 // can be seconds ahead: after its link comes up, the router first probes its own IPv6 addresses.
+// If the router is known to reject messages, the warm-up goes on. The usual reason is a host that
+// has missed a round of ARP requests, and the router repeats those only after several seconds.
 Status Trials::warm_up() {
   constexpr double kPatienceS = 15;
   constexpr double kTryS = 0.25;
@@ -79,7 +81,8 @@ Status Trials::warm_up() {
     auto outcome = logged("warm-up", enough / kTryS, kTryS);
     if (!outcome) return std::unexpected(outcome.error());
     const double took_s = kTryS + outcome->waited_seconds;
-    same_s = outcome->received == last.received ? same_s + took_s : 0;
+    const bool is_rejected = outcome->lost && outcome->lost->rejected != 0;
+    same_s = outcome->received == last.received && !is_rejected ? same_s + took_s : 0;
     sent += outcome->sent;
     last = *std::move(outcome);
     if (!has_come_back(last)) {

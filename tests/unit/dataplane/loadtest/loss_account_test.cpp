@@ -222,6 +222,32 @@ std::string warm_up_error(double silent_s, const ReadRouter& router, std::uint64
   return done ? "" : std::string(done.error().message());
 }
 
+// Returns the duration of a warm-up in which half of the messages are lost for `lossy_s` seconds.
+// The router either rejects them, or forwards them to a lossy network.
+double warm_up_seconds(double lossy_s, bool are_rejected) {
+  const Method method;
+  Series series;
+  RouterCounts counts;
+  double now_s = 0;
+  const auto run = [&](double /*rate*/, double seconds) {
+    const std::uint64_t lost = now_s < lossy_s ? 50 : 0;
+    const std::uint64_t rejected = are_rejected ? lost : 0;
+    now_s += seconds;
+    counts.received += 100;
+    counts.forwarded += 100 - rejected;
+    counts.rejected += rejected;
+    return Outcome{.sent = 100, .received = 100 - lost};
+  };
+  EXPECT_TRUE(Trials(run, {}, method, series, [&](CountsRequest) { return counts; }).warm_up());
+  return now_s;
+}
+
+TEST(FirstMessages, TheWarmUpWaitsForHostsThatTheRouterHasNotResolved) {
+  EXPECT_NEAR(warm_up_seconds(5, true), 5.25, 0.01);
+  EXPECT_NEAR(warm_up_seconds(99, true), 15, 0.3) << "a lasting loss is left to the trials";
+  EXPECT_NEAR(warm_up_seconds(99, false), 3.25, 0.1) << "the router does not cause this loss";
+}
+
 TEST(FirstMessages, TheWarmUpOutlastsABlockedSwitchPortOrNamesThePlace) {
   EXPECT_EQ(warm_up_error(35, {}), "");
   EXPECT_TRUE(warm_up_error(99, {}, 2).starts_with("too few messages"));
