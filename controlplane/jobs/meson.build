@@ -17,7 +17,7 @@ job_parts_dep = declare_dependency(sources: job_parts_proto[1], dependencies: pr
   link_with: static_library('sluice_job_parts', job_parts_proto, dependencies: protobuf_dep,
     override_options: ['warning_level=0'], cpp_args: ['-Wno-conversion', '-Wno-shadow']))
 
-jobs_parts = [agent_dep, config_dep, fmt_dep, job_parts_dep, libpq_dep, sqlite_dep]
+jobs_parts = [agent_dep, config_dep, job_parts_dep, libpq_dep, spdlog_dep, sqlite_dep]
 jobs_dep = declare_dependency(dependencies: jobs_parts, link_with: static_library('sluice_jobs',
   'store/beat_file.cpp', 'store/database.cpp', 'store/postgres.cpp',
   'store/postgres_bulk.cpp', 'store/sqlite.cpp', 'store/tables.cpp', 'store/vault.cpp',

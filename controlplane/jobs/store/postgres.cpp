@@ -2,6 +2,7 @@
 // pooler.
 #include <libpq-fe.h>
 #include <poll.h>
+#include <spdlog/spdlog.h>
 #include <algorithm>
 #include <map>
 #include <optional>
@@ -92,11 +93,11 @@ class Postgres final : public Sql {
   Result<std::vector<Table>> run(std::span<const Statement> statements, Mode mode) override {
     // Both kinds restore a search path that has no schema for tables. pg_restore and postgres_fdw
     // leave such a path on a pooler's connection.
-    // The server's default must not weaken durability, and a lock must not pile up connections.
+    // A commit must reach the disk, and a lock must not pile up connections.
     // The tables grow faster than their statistics, so the planner must always use the indexes.
     const Statement settings{
         "SELECT set_config('lock_timeout', '4s', true), CASE WHEN "
-        "current_setting('synchronous_commit') IN ('off', 'local') "
+        "current_setting('synchronous_commit') = 'off' "
         "THEN set_config('synchronous_commit', 'on', true) END, "
         "set_config('enable_seqscan', 'off', true), set_config('jit', 'off', true), CASE WHEN "
         "current_schemas(false) <@ '{pg_catalog}' THEN set_config('search_path', NULL, true) END"};
@@ -216,6 +217,18 @@ class Postgres final : public Sql {
   PostgresHandle handle_;
 };
 
+// An administrator may have chosen `local` so that work continues while the standby is down.
+void warn_if_standby_is_skipped(Sql& sql) {
+  const Sql::Statement skips{
+      "SELECT 1 WHERE current_setting('synchronous_commit') = 'local' "
+      "AND current_setting('synchronous_standby_names') <> ''"};
+  const auto tables = sql.run({&skips, 1}, Sql::kRead);
+  if (!tables || tables->front().empty()) return;
+  spdlog::warn(
+      "event=database_standby_skipped effect=\"a failover of PostgreSQL can lose confirmed jobs\" "
+      "remedy=\"set synchronous_commit to on instead of local for the daemon's database user\"");
+}
+
 Result<std::unique_ptr<Sql>> connect_for_writing(const ConnectionOptions& options) {
   std::vector<const char*> names;
   std::vector<const char*> values;
@@ -238,6 +251,7 @@ Result<std::unique_ptr<Sql>> connect_for_writing(const ConnectionOptions& option
   if (!tables)
     return fail(ErrorCode::kUnavailable, server + " failed: " + tables.error().message());
   if (tables->front().empty()) return fail(ErrorCode::kUnavailable, server + " is read-only");
+  warn_if_standby_is_skipped(*sql);
   return sql;
 }
 

@@ -66,12 +66,20 @@ before=$(head_scans)
 is "no commit scans the head's table, which the snapshot has bloated" "$(head_scans)" "$before"
 
 sql "ALTER TABLE sluice_jobs ADD CONSTRAINT durable CHECK (current_setting('synchronous_commit') = 'on') NOT VALID"
-for level in off local; do
-  sql "ALTER SYSTEM SET synchronous_commit = $level" && sql 'SELECT pg_reload_conf()' >"$work/out"
-  wait_for prints "$level" sql 'SHOW synchronous_commit'
-  is "synchronous_commit = $level is raised" "$(result_of "$(job submit @work --data 'echo safe')")" safe
-done
+configure_server() { sql "ALTER SYSTEM SET $1 = '$2'" && sql 'SELECT pg_reload_conf()' >"$work/out"; }
+configure_server synchronous_commit off
+wait_for prints off sql 'SHOW synchronous_commit'
+is "synchronous_commit = off is raised" "$(result_of "$(job submit @work --data 'echo safe')")" safe
 sql 'ALTER TABLE sluice_jobs DROP CONSTRAINT durable'
+
+configure_server synchronous_commit local
+configure_server synchronous_standby_names absent
+wait_for prints absent sql 'SHOW synchronous_standby_names'
+stop j
+start_jobs j
+is "with local, jobs continue without the standby" "$(result_of "$(job submit @work --data 'echo on')")" on
+check "and the daemon warns of the risk" logged j event=database_standby_skipped
+configure_server synchronous_standby_names ''
 
 # PgBouncer keeps reporting the role that it saw first. Here, that is wrong for both hosts of the URL.
 stop j
