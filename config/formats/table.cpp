@@ -30,15 +30,14 @@ std::size_t blank_at(std::string_view text) noexcept {
   return c == ' ' || (c >= '\t' && c <= '\r') ? 1 : 0;
 }
 
-// Returns whether text that begins with a sign, such as "@ann" or "+49 (30) 12-34", is harmless. A
-// spreadsheet may misread it, but it can neither call a function nor start a program.
-bool is_word_or_phone_number(std::string_view text) noexcept {
-  const std::string_view rest = text.substr(1);
-  const auto is_in_word = [](unsigned char c) {
-    return std::isalnum(c) != 0 || std::string_view(" ._-/@").contains(static_cast<char>(c));
-  };
-  return text[0] != '=' && (std::ranges::all_of(rest, is_in_word) ||
-                            rest.find_first_not_of("0123456789 ()./-") == std::string_view::npos);
+// Returns whether text that begins with a sign, such as "@ann", "-10%" or "+49 (30) 12-34", is
+// harmless. A spreadsheet may misread it, but it can neither call a function, refer to another
+// sheet or file, nor start a program.
+bool is_harmless(std::string_view text) noexcept {
+  const std::size_t first_word = text.find_first_not_of("0123456789 ()./+-");
+  const bool can_call = text.find('(', first_word) != std::string_view::npos;
+  const bool can_refer = text.find_first_of("|!") != std::string_view::npos || text.contains("'#");
+  return text[0] != '=' && !can_call && !can_refer;
 }
 
 std::string_view without_blanks(std::string_view text) noexcept {
@@ -105,7 +104,7 @@ void split_capabilities(std::string_view cell, std::vector<std::string_view>& na
 std::string csv_cell(std::string_view text, CsvReader reader) {
   const std::string_view start = without_blanks(text);
   const bool is_formula = start.find_first_of("=+-@") == 0 && !is_number(text) &&
-                          (reader == CsvReader::kSpreadsheet || !is_word_or_phone_number(start));
+                          (reader == CsvReader::kSpreadsheet || !is_harmless(start));
   if (!is_formula && text.find_first_of(",;\" ") == std::string_view::npos &&
       !has_foreign_blank(text))
     return std::string(text);

@@ -41,7 +41,7 @@ void split_capabilities(std::string_view cell, std::vector<std::string_view>& na
 
 enum class CsvReader : std::uint8_t { kAny, kSpreadsheet };
 // Returns a cell for CSV; the text must not contain control characters. A formula gets an
-// apostrophe and a tab in front. For kSpreadsheet, so do words and phone numbers that begin like
+// apostrophe and a tab in front. For kSpreadsheet, so does harmless text that only begins like
 // one. No value can contain a tab, so csv_text() never mistakes a value's own apostrophe for this
 // protection.
 std::string csv_cell(std::string_view text, CsvReader reader);

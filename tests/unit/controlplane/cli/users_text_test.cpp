@@ -1,4 +1,5 @@
 // Users' text stays text in spreadsheets and terminals, and no part of a table is ignored silently.
+#include "config/formats/table.hpp"
 #include "controlplane/cli/agents/selector_file.hpp"
 #include "edited_file.hpp"
 
@@ -46,14 +47,24 @@ TEST_F(UsersText, FormulasInCsvAreTextAndComeBackUnchanged) {
 
 TEST_F(UsersText, PlainCsvMarksFormulasButNotWordsOrPhoneNumbers) {
   const Words selectors = {"a=+49 (30) 1-2", "a=@ann",   "a=--force",  "a==A1",
-                           "a=+1+1",         "a=@f(A1)", "a=-cmd|x!A1"};
+                           "a=+f (1)",       "a=@f(A1)", "a=-cmd|x!A1"};
   list(selectors);
   const std::string csv = router_.run({"selector", "list", "--csv"}).out;
   EXPECT_EQ(csv,
             "agent,field,value\na/b/c/1,a,\"+49 (30) 1-2\"\na/b/c/1,a,@ann\na/b/c/1,a,--force\n"
-            "a/b/c/1,a,\"'\t=A1\"\na/b/c/1,a,\"'\t+1+1\"\na/b/c/1,a,\"'\t@f(A1)\"\n"
+            "a/b/c/1,a,\"'\t=A1\"\na/b/c/1,a,\"'\t+f (1)\"\na/b/c/1,a,\"'\t@f(A1)\"\n"
             "a/b/c/1,a,\"'\t-cmd|x!A1\"\n");
   EXPECT_EQ(imported(csv), selectors);
+}
+
+TEST_F(UsersText, PlainCsvKeepsOrdinaryValuesThatBeginWithASign) {
+  for (const std::string value :
+       {"+02:00", "-10%", "-5\u00b0C", "@j\u00fcrgen", "@ann:matrix.org", "--a=b", "+tag#1"}) {
+    EXPECT_EQ(config::csv_cell(value, config::CsvReader::kAny), value);
+    EXPECT_NE(config::csv_cell(value, config::CsvReader::kSpreadsheet), value);
+  }
+  for (const std::string value : {"-1+\u0421\u0423\u041c\u041c(1)", "+'file:///x'#a.b", "-[x]a!B1"})
+    EXPECT_TRUE(config::csv_cell(value, config::CsvReader::kAny).starts_with("\"'\t")) << value;
 }
 
 TEST_F(UsersText, ExportsOfEarlierReleasesKeepTheirValues) {
