@@ -169,6 +169,21 @@ Result<std::string> confirm_item(Node& document, const NamedKey& key, const KeyE
   return fmt::format("{} keeps its other keys: {}", name, fmt::join(others, ", "));
 }
 
+// Entries of `capabilities` for different tenants may spell one expression differently. So a name
+// that has matched only by its meaning stands for a new entry if the given tenant is another one.
+void keep_name_for_other_tenant(const Node& document, NamedKey& key, const KeyEdit& edit) {
+  constexpr std::string_view kList = "capabilities.";
+  const Node* const item = find_value(document, key.path);
+  if (!key.is_item || item == nullptr || !edit.key.starts_with(kList)) return;
+  const auto given = given_keys(key, edit.words, document);
+  const Node* const wanted = given ? given->find("tenant") : nullptr;
+  const Node* const present = item->find("tenant");
+  const bool is_same = wanted != nullptr && present != nullptr
+                           ? same_meaning(*key.info->find("tenant"), *wanted, *present, document)
+                           : wanted == present;
+  if (!is_same) key.path.back() = typed_key::without_quotes(edit.key.substr(kList.size()));
+}
+
 // The name of a second item with the same name ends with "#2", and so on.
 Status put_item(Node& document, const NamedKey& key, Node item) {
   if (auto ok = put_value(document, key.path, std::move(item)); !ok) return ok;
@@ -257,8 +272,9 @@ Result<std::string> add_to_key(Node& document, const KeyEdit& edit) {
   const bool adds_values = possible && !possible->is_item && !edit.words.empty() &&
                            possible->info->kind == KeyInfo::Kind::kValues &&
                            !edit.words[0].contains('=');
-  const auto key = find_key(edit.key, document, !adds_values, adds_values);
+  auto key = find_key(edit.key, document, !adds_values, adds_values);
   if (!key) return std::unexpected(key.error());
+  key_edits::keep_name_for_other_tenant(document, *key, edit);
   if (key->is_item && find_value(document, key->path) != nullptr)
     return key_edits::confirm_item(document, *key, edit);
   Status added;

@@ -160,6 +160,15 @@ TEST_F(Edits, AnotherSpellingIsNoChange) {
   EXPECT_FALSE(changes({"set", "log.level", "warn"}));
 }
 
+TEST_F(Edits, AnotherTenantMaySpellAnExpressionDifferently) {
+  good({"add", "capabilities.x and y", "tenant=1"});
+  EXPECT_FALSE(changes({"add", "capabilities.y and x", "tenant=a"}));
+  good({"add", "capabilities.y and x", "tenant=2"});
+  EXPECT_FALSE(changes({"add", "capabilities.y and x", "tenant=2"}));
+  good({"commit"});
+  EXPECT_TRUE(read().contains("x and y") && read().contains("y and x")) << read();
+}
+
 TEST_F(Edits, ARespelledFileHasNoDifferences) {
   good({"set", "hold.time-ms", "2s"});
   good({"commit"});
