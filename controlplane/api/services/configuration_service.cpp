@@ -118,12 +118,13 @@ sluice::Status check_candidate_name(const std::string& name) {
 }  // namespace
 
 grpc::Status ConfigurationService::answer(const Result<Committer::Done>& done,
-                                          const KernelChanges::Names& accepted,
+                                          const KernelChanges::Names& before,
                                           api::CommitConfigReply& reply) {
   if (!done) return to_grpc(done.error());
   const auto trial = config::History(subsystems_.runtime.config_file()).trial();
   if (!done->restarting) {
-    KernelOutcome outcome = kernel_.wait(accepted);
+    const bool is_retry = done->revision == 0 && applies_nothing(done->differences);
+    KernelOutcome outcome = kernel_.wait(before, is_retry);
     wait_applied(control_, subsystems_);
     if (!outcome.failure.empty()) {
       if (trial) outcome.failure += "\nthe revision is rolled back unless you confirm it in time";
@@ -145,8 +146,8 @@ grpc::Status ConfigurationService::Commit(grpc::ServerContext* context,
                                           api::CommitConfigReply* reply) {
   if (auto ok = check_candidate_name(request->candidate()); !ok) return to_grpc(ok.error());
   const auto wish = wish_of(*request, caller_of(*context), false, control_, subsystems_.runtime);
-  const auto accepted = kernel_.accepted();
-  return answer(subsystems_.committer->commit(request->candidate(), wish), accepted, *reply);
+  const auto before = kernel_.configured();
+  return answer(subsystems_.committer->commit(request->candidate(), wish), before, *reply);
 }
 
 grpc::Status ConfigurationService::RollBack(grpc::ServerContext* context,
@@ -154,8 +155,8 @@ grpc::Status ConfigurationService::RollBack(grpc::ServerContext* context,
                                             api::CommitConfigReply* reply) {
   const auto wish =
       wish_of(*request, caller_of(*context), !request->keys(), control_, subsystems_.runtime);
-  const auto accepted = kernel_.accepted();
-  return answer(subsystems_.committer->roll_back(request->revision(), wish), accepted, *reply);
+  const auto before = kernel_.configured();
+  return answer(subsystems_.committer->roll_back(request->revision(), wish), before, *reply);
 }
 
 grpc::Status ConfigurationService::Confirm(grpc::ServerContext*, const api::ConfirmConfigRequest*,
@@ -172,8 +173,8 @@ grpc::Status ConfigurationService::CheckKernel(grpc::ServerContext*,
   const auto& before = request->before_restart().names();
   const auto accepted = request->has_before_restart()
                             ? KernelChanges::Names(before.begin(), before.end())
-                            : kernel_.accepted();
-  reply->set_failure(kernel_.wait(accepted).failure);
+                            : kernel_.configured();
+  reply->set_failure(kernel_.wait(accepted, !request->has_before_restart()).failure);
   reply->mutable_accepted()->mutable_names()->Add(accepted.begin(), accepted.end());
   return grpc::Status::OK;
 }

@@ -31,7 +31,7 @@ class ConfigurationService final : public api::Configuration::Service {
                          api::AddAgentsReply*) override;
 
  private:
-  grpc::Status answer(const Result<Committer::Done>& done, const KernelChanges::Names& accepted,
+  grpc::Status answer(const Result<Committer::Done>& done, const KernelChanges::Names& before,
                       api::CommitConfigReply& reply);
 
   ControlThread& control_;

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include <algorithm>
 #include <chrono>
 #include <optional>
 #include <thread>
@@ -38,38 +39,44 @@ std::vector<std::string> shortened(std::vector<std::string> problems) {
 }  // namespace
 }  // namespace kernel_change
 
-KernelChanges::Names KernelChanges::accepted() const {
+bool applies_nothing(const std::vector<config::Difference>& differences) {
+  return std::ranges::none_of(differences, [](const auto& one) { return one.restart.empty(); });
+}
+
+KernelChanges::Names KernelChanges::configured() const {
   return control_.run([this] {
     Names names;
     for (KernelEntry& entry : host_.kernel_entries())
-      if (!failed_.contains(entry.name)) names.insert(std::move(entry.name));
+      names.insert(std::move(entry.name));
     return names;
   });
 }
 
-KernelOutcome KernelChanges::wait(const Names& accepted) {
+KernelOutcome KernelChanges::wait(const Names& before, bool is_retry) {
   const auto deadline = std::chrono::steady_clock::now() + kernel_change::kLongestWait;
   control_.run([this] { host_.retry_refused(); });
   for (;;) {
     auto outcome = control_.run([&]() -> std::optional<KernelOutcome> {
       if (host_.is_changing() && std::chrono::steady_clock::now() < deadline) return std::nullopt;
-      return judge(accepted);
+      return judge(before, is_retry);
     });
     if (outcome) return *std::move(outcome);
     std::this_thread::sleep_for(kernel_change::kPause);
   }
 }
 
-KernelOutcome KernelChanges::judge(const Names& accepted) {
+KernelOutcome KernelChanges::judge(const Names& before, bool is_retry) {
   std::vector<std::string> failures;
   std::vector<std::string> notes;
-  failed_.clear();
+  const Names failed_earlier = std::exchange(failed_, {});
   for (const KernelEntry& entry : host_.kernel_entries()) {
     if (entry.state == KernelEntry::State::kSet) continue;
-    const bool fails =
-        entry.state != KernelEntry::State::kWaitsForPort && !accepted.contains(entry.name);
+    const bool is_new = !before.contains(entry.name);
+    const bool has_failed = entry.state != KernelEntry::State::kWaitsForPort &&
+                            (is_new || failed_earlier.contains(entry.name));
+    const bool fails = has_failed && (is_new || is_retry);
     (fails ? failures : notes).push_back(kernel_change::problem_of(entry));
-    if (fails) failed_.insert(entry.name);
+    if (has_failed) failed_.insert(entry.name);
   }
   KernelOutcome outcome{.failure = {}, .notes = kernel_change::shortened(std::move(notes))};
   if (!failures.empty()) {

@@ -6,31 +6,37 @@
 #include <string>
 #include <vector>
 
+#include "config/config.hpp"
+
 namespace sluice::controlplane {
 
 class ControlThread;
 class Host;
 
 struct KernelOutcome {
-  std::string failure;  // empty unless an entry that is not accepted is refused or unconfirmed
+  std::string failure;             // empty unless an entry fails the change
   std::vector<std::string> notes;  // about the other entries that are not in effect
 };
 
-// An address or route fails the change that adds it, and every later one until it is in effect or
-// removed, so that a retry cannot pass without it. Other entries only cause notes.
+// Whether all of these differences, if there are any, wait for a restart.
+bool applies_nothing(const std::vector<config::Difference>& differences);
+
+// An address or route that is refused or unconfirmed fails the change that adds it. Until it is in
+// effect or removed, it also fails each retry, which is a commit or reload that changes nothing.
+// In all other cases, it only causes a note.
 class KernelChanges {
  public:
   using Names = std::set<std::string>;
 
   KernelChanges(ControlThread& control, Host& host) : control_(control), host_(host) {}
 
-  // Returns the configured entries that have not failed a change. Call this before a change.
-  Names accepted() const;
+  // Returns the configured entries. Call this before a change.
+  Names configured() const;
   // Waits for fresh answers of the kernel, but only a few seconds, because a driver can block it.
-  KernelOutcome wait(const Names& accepted);
+  KernelOutcome wait(const Names& before, bool is_retry);
 
  private:
-  KernelOutcome judge(const Names& accepted);  // on the control thread
+  KernelOutcome judge(const Names& before, bool is_retry);  // on the control thread
 
   ControlThread& control_;
   Host& host_;

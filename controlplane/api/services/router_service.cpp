@@ -229,7 +229,7 @@ grpc::Status RouterService::ReloadConfig(grpc::ServerContext*, const api::Reload
   // Reopens the log even if the configuration is then refused, because the caller may only want to
   // rotate the log.
   subsystems_.runtime.reopen_log();
-  const auto accepted = kernel_.accepted();
+  const auto before = kernel_.configured();
   std::promise<Result<std::vector<config::Difference>>> outcome;
   control_.run([&] {
     reply->set_agents_before(config::agents_in(subsystems_.runtime.config()));
@@ -237,7 +237,7 @@ grpc::Status RouterService::ReloadConfig(grpc::ServerContext*, const api::Reload
   });
   const auto applied = outcome.get_future().get();
   if (!applied) return to_grpc(applied.error());
-  const std::string failure = kernel_.wait(accepted).failure;
+  const std::string failure = kernel_.wait(before, applies_nothing(*applied)).failure;
   wait_applied(control_, subsystems_);
   // The configuration is already in effect, so a failure to record the tenants is only reported.
   if (auto durable = wait_durable(control_, subsystems_); !durable) {

@@ -102,7 +102,8 @@ check "a commit fails if the kernel refuses its address" refused "$refusal" ask 
 check "its repetition fails too" refused "$refusal" ask config commit --idempotent
 cp "$work/r.yaml" "$work/refused.yaml"
 ask config set hold.time-ms 650 >/dev/null
-check "and so does a later change" refused "$refusal" ask config commit
+check "an unrelated change only gets a warning" mentions "^warning: the $refusal" ask config commit
+check "a retry after it still fails" refused "$refusal" ask config commit --idempotent
 ask config apply "$new" >/dev/null
 check "a rollback to it fails" refused "$refusal" ask config rollback
 ask config apply "$new" >/dev/null
