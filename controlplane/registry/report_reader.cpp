@@ -111,6 +111,7 @@ std::optional<std::span<const CallRow>> CallReportReader::read(std::string_view 
       continue;
     if (!read_row(row, rows_.emplace_back())) return std::nullopt;
     rows_.back().delay_ms = report.delay_ms();
+    rows_.back().knows_parents = report.knows_parents();
   }
   return rows_;
 }

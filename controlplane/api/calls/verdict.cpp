@@ -180,7 +180,8 @@ RecentOutcomes calls_between(const ServiceSums& caller, const ServiceSums& calle
   RecentOutcomes sum;
   if (&callee == &caller || callee.key.tenant != caller.key.tenant) return sum;
   for (const auto& [parent, calls] : callee.parents) {
-    if (parent.address != caller.address || !caller.served_by.contains(parent.program)) continue;
+    const bool fits = parent.address == caller.address || parent.address == ParentKey::kAnyAddress;
+    if (!fits || !caller.served_by.contains(parent.program)) continue;
     sum.minute.add(calls.minute);
     sum.streak += calls.streak;
   }

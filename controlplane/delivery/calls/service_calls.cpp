@@ -67,7 +67,12 @@ void ServiceCalls::add(const CallRow& row, const ReportArrival& at) {
                              has_trouble(outcomes), at.now_s))
     entry->outcomes.add(outcomes, at.now_s);
   add_members(row, outcomes, at.now_s);
-  if (!row.parents.empty()) add_parents(row, at);
+  for (const ParentCalls& parent : row.parents) {
+    Outcomes<std::uint64_t> own;
+    own.add(parent);
+    add_parent(parent.address, own, at);
+  }
+  if (!row.knows_parents) add_parent(ParentKey::kAnyAddress, outcomes, at);
   was_served = was_served || (reached_in(row) != 0 && absences_in(row) < row.calls);
 }
 
@@ -87,16 +92,12 @@ void ServiceCalls::add_members(const CallRow& row, const Outcomes<std::uint64_t>
   reached_.add(reached, now_s);
 }
 
-void ServiceCalls::add_parents(const CallRow& row, const ReportArrival& at) {
-  ParentKey key{std::string(at.service)};
-  for (const ParentCalls& parent : row.parents) {
-    key.address = parent.address;
-    Outcomes<std::uint64_t> own;
-    own.add(parent);
-    if (auto* entry =
-            place_in(parents_, kMostParents, &Parent::key, key, parent.has_lost_calls(), at.now_s))
-      entry->outcomes.add(own, at.now_s);
-  }
+void ServiceCalls::add_parent(std::uint64_t address, const Outcomes<std::uint64_t>& outcomes,
+                              const ReportArrival& at) {
+  const ParentKey key{std::string(at.service), address};
+  if (auto* entry =
+          place_in(parents_, kMostParents, &Parent::key, key, outcomes.has_lost_calls(), at.now_s))
+    entry->outcomes.add(outcomes, at.now_s);
 }
 
 // A step gets one report of a steady caller, or two, or three. So for rates, the calls of a report

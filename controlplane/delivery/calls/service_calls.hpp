@@ -40,6 +40,9 @@ struct ReportArrival {
 
 // Identifies the handlers that have waited for calls.
 struct ParentKey {
+  // Stands for any handler of a program whose SDK does not report parents.
+  static constexpr std::uint64_t kAnyAddress = UINT64_MAX;
+
   std::string program;        // organisation/namespace/service
   std::uint64_t address = 0;  // See ParentCalls.
 
@@ -146,7 +149,8 @@ class ServiceCalls {
   // Adds a row to judged() and absences(), taking into account whether the service had members.
   void judge(const CallRow& row, Outcomes<std::uint64_t> outcomes, const ReportArrival& at);
   void add_members(const CallRow& row, const Outcomes<std::uint64_t>& all, std::uint32_t now_s);
-  void add_parents(const CallRow& row, const ReportArrival& at);
+  void add_parent(std::uint64_t address, const Outcomes<std::uint64_t>& outcomes,
+                  const ReportArrival& at);
   void add_error(const CallRow& row, const ReportArrival& at);
   bool has_suspect_member(std::uint32_t now_s) const;
 

@@ -133,6 +133,7 @@ struct Outcomes {
   std::uint64_t errors() const noexcept {
     return std::uint64_t{failed} - std::min(failed, caller_faults) + handler_failures;
   }
+  bool has_lost_calls() const noexcept { return errors() + cancelled + overdue != 0; }
 };
 
 struct MemberCalls : Outcomes<std::uint32_t> {
@@ -145,8 +146,6 @@ struct ParentCalls : Outcomes<std::uint32_t> {
   // The parents were sent to the capability whose id begins with these 7 bytes. It is 0 if they
   // were addressed by name or by an expression.
   std::uint64_t address = 0;
-
-  bool has_lost_calls() const noexcept { return errors() + cancelled + overdue != 0; }
 };
 
 struct LastError {
@@ -189,6 +188,7 @@ struct CallRow {
   std::uint32_t calls_at_other_members = 0;
   std::optional<LastError> last_error = {};  // A cancellation is never recorded here.
   std::vector<ParentCalls> parents = {};
+  bool knows_parents = true;  // Agents before release 0.7.0 do not report parents.
 
   std::uint32_t failed_as(CallFailure reason) const noexcept {
     return failed[static_cast<std::size_t>(reason)];

@@ -6,7 +6,7 @@
 
 namespace sluice::report_field {
 // These are the fields of CallReport.
-enum : std::uint8_t { kRow = 1, kDelay };
+enum : std::uint8_t { kRow = 1, kDelay, kKnowsParents };
 // These are the fields of CallRow.
 enum : std::uint8_t {
   kKind = 1,

@@ -32,7 +32,7 @@ std::string fit_for_report(const std::string& text, std::size_t most_bytes) {
 // Fills reports with rows. A row that does not fit goes on in the next one, under the same key.
 class ReportPacker {
  public:
-  explicit ReportPacker(std::size_t most_bytes) : most_bytes_(most_bytes) {}
+  explicit ReportPacker(std::size_t most_bytes) : most_bytes_(most_bytes - trailer_.size()) {}
 
   void add(const CallRow& row) {
     key_ = ProtobufWriter()
@@ -67,7 +67,7 @@ class ReportPacker {
  private:
   static constexpr std::size_t kFieldHeadBytes = 3;
 
-  // What fits beside the key in a report of its own: at least 84 bytes.
+  // What fits beside the key in a report of its own: at least 82 bytes.
   std::size_t most_field_bytes() const noexcept {
     return most_bytes_ - kFieldHeadBytes - key_.size();
   }
@@ -82,7 +82,7 @@ class ReportPacker {
   }
   void end_report() {
     end_row();
-    if (!report_.empty()) reports_.push_back(std::exchange(report_, {}));
+    if (!report_.empty()) reports_.push_back(std::exchange(report_, {}) + trailer_);
     rows_ = 0;
   }
 
@@ -146,7 +146,8 @@ class ReportPacker {
     add_fields(ProtobufWriter().bytes(number, pairs).number(sum_field, times.sum_us).take());
   }
 
-  std::size_t most_bytes_;
+  std::string trailer_ = ProtobufWriter().number(field::kKnowsParents, 1).take();
+  std::size_t most_bytes_;  // without the trailer
   std::vector<std::string> reports_;
   std::string report_;  // its whole rows so far
   std::size_t rows_ = 0;

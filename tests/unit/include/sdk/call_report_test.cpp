@@ -65,6 +65,19 @@ TEST(CallReport, TextsLoseControlCharactersAndSecrets) {
               ::testing::EndsWith("**"));
 }
 
+TEST(CallReport, OnlyAReportOfAnOlderAgentDoesNotKnowParents) {
+  const CallRow row{.name = "work", .calls = 1};
+  CallReportReader reader;
+  const auto knows_parents = [&](const std::string& report) {
+    const auto rows = reader.read(report).value_or(std::span<const CallRow>());
+    EXPECT_EQ(rows.size(), 1U);
+    return std::ranges::all_of(rows, &CallRow::knows_parents);
+  };
+  EXPECT_TRUE(knows_parents(write_reports({&row, 1}, kMaxReportBytes).at(0)));
+  const std::string fields = ProtobufWriter().bytes(report_field::kName, "work").take();
+  EXPECT_FALSE(knows_parents(ProtobufWriter().bytes(report_field::kRow, fields).take()));
+}
+
 TEST(CallReport, ADamagedOneIsRefusedWholeAndRowsOfLaterReleasesAreSkipped) {
   using namespace report_field;
   CallReportReader reader;

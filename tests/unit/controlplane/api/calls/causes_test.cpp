@@ -70,11 +70,19 @@ class AwaitedCalls : public testing::Test {
   };
 };
 
-// The attempts of jobs, detached calls, one-way messages and older agents all report no parent.
+// The attempts of jobs, detached calls and one-way messages all report no parent.
 TEST_F(AwaitedCalls, CallsWithoutAParentExplainNothing) {
   users_lose("show");
   loses("shop", "pay", std::nullopt);
   EXPECT_EQ(causes(), (Causes{{"show", ""}, {"pay", ""}}));
+}
+
+TEST_F(AwaitedCalls, AnyCallOfAProgramWithAnOlderSdkCanExplainItsOwnServices) {
+  users_lose("show");
+  users_lose("bank");
+  handlers_.report(
+      {.to = "pay", .calls = 100, .failed = 100, .caller = "a/b/shop", .knows_parents = false});
+  EXPECT_EQ(causes(), (Causes{{"show", "pay"}, {"pay", ""}, {"bank", ""}}));
 }
 
 TEST_F(AwaitedCalls, AnotherHandlerOfTheProgramExplainsNothing) {

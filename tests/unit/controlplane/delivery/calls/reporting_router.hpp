@@ -33,6 +33,7 @@ struct Made {
   std::uint16_t code = 500;
   // The handlers of this capability have waited for the calls. It is empty for requests by name.
   std::optional<std::string> parent = std::nullopt;
+  bool knows_parents = true;
 };
 
 inline std::uint64_t parent_address(const std::string& capability) {
@@ -57,6 +58,7 @@ struct ReportingRouter {
     row.waited = row.taken = {{made.calls}, time_bucket(made.took_us), made.took_us * made.calls};
     if (!made.member.empty()) row.members = {member};
     if (made.parent) row.parents = {{member, parent_address(*made.parent)}};
+    row.knows_parents = made.knows_parents;
     if (made.failed != 0)
       row.last_error = {made.reason, made.code, made.member.empty() ? Id() : member.id,
                         "<b>no</b>"};
