@@ -88,7 +88,7 @@ TEST_F(LibraryMetadata, AHandlerReadsBothAndGetsThemAsHeaders) {
   const Message message = kept_.get_future().get();
   EXPECT_STREQ(static_cast<const char*>(message.get()->data), "text");
   EXPECT_EQ(message.metadata(), sent);
-  const sluice::User user = message.user().value();
+  const sluice::Message::User user = message.user().value();
   EXPECT_EQ(user.name, "jö/rg");
   EXPECT_EQ(user.service, "acme/test/people");
   EXPECT_TRUE(user.delegated);
