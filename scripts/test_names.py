@@ -218,9 +218,14 @@ class Finder:
         return f"there is no test, file or folder '{name}'{hint} scripts/test --list shows all tests"
 
 
-def gtest_filter(cases: set[str]) -> str:
-    """Also takes the instances of tests with parameters and with types."""
-    return ":".join(f"{case}:*/{case}/*:{case.replace('.', '/*.')}" for case in sorted(cases)) or "*"
+def gtest_filter(test: Test, cases: set[str]) -> str:
+    """Also takes the instances of tests with parameters and with types. A whole suite needs only one pattern, which
+    keeps the filter of a large folder within the size limit of an environment variable."""
+    if not cases:
+        return "*"
+    partial = {case.split(".")[0] for name in test.files for case in cases_in(name) - cases}
+    patterns = {case if case.split(".")[0] in partial else case.split(".")[0] + ".*" for case in cases}
+    return ":".join(f"{one}:*/{one}/*:{one.replace('.', '/*.')}" for one in sorted(patterns))
 
 
 def describe(test: Test, cases: set[str]) -> str:
@@ -256,7 +261,7 @@ def main() -> int:
         if test in choice and options.list:
             print(describe(test, choice[test]))
         elif test in choice:
-            print(test.suite, test.name, gtest_filter(choice[test]), " ".join(test.targets), sep="\t")
+            print(test.suite, test.name, gtest_filter(test, choice[test]), " ".join(test.targets), sep="\t")
     return 0
 
 

@@ -12,7 +12,7 @@ groups:
           description: >-
             Forwarding continues, but agents cannot register or renew their leases. Run `sluice doctor` on the router.
 
-      # The rest is made from the code: SLUICE_UPDATE_GOLDEN=1 scripts/test metrics
+      # The rest is made from the code: SLUICE_UPDATE_GOLDEN=1 scripts/test controlplane-server
       - alert: SluiceStoreFailing
         expr: 'sluice_health_problems{problem="store_failing"} > 0'
         for: 1m

@@ -21,7 +21,7 @@ def named(choice):
 
 class Names(unittest.TestCase):
     def test_a_test_is_run_whole(self):
-        self.assertEqual(named(FINDER.find("metrics")), {"unit/metrics": set()})
+        self.assertEqual(named(FINDER.find("membership")), {"unit/membership": set()})
         self.assertEqual(named(FINDER.find("store_index")), {"unit/store-index": set()})
         self.assertEqual(named(FINDER.find("e2e/dead-letters")), {"e2e/dead-letters": set()})
         self.assertEqual(named(FINDER.find("tests/e2e/forward.sh")), {"e2e/forward": set()})
@@ -33,8 +33,15 @@ class Names(unittest.TestCase):
             self.assertEqual(named(FINDER.find(name)), wanted, name)
 
     def test_a_folder_stands_for_the_tests_below_its_mirror(self):
-        self.assertEqual(set(named(FINDER.find("controlplane/cluster/"))), {"unit/membership", "unit/replication"})
-        self.assertEqual(set(named(FINDER.find("routing/link"))), {"unit/routing"})
+        self.assertEqual(set(named(FINDER.find("controlplane/cluster/"))),
+                         {"unit/membership", "unit/controlplane-core"})
+        self.assertEqual(set(named(FINDER.find("routing/link"))), {"unit/controlplane-core"})
+
+    def test_a_filter_names_single_cases_only_of_partly_chosen_suites(self):
+        [(test, cases)] = FINDER.find("Lzw").items()
+        self.assertEqual(test_names.gtest_filter(test, cases), "Lzw.*:*/Lzw.*/*:Lzw/*.*")
+        self.assertTrue(test_names.gtest_filter(test, {min(cases)}).startswith(min(cases) + ":"))
+        self.assertEqual(test_names.gtest_filter(test, set()), "*")
 
     def test_a_change_concerns_the_tests_that_use_the_file(self):
         self.assertIn("unit/membership", named(FINDER.around(LZW)))
@@ -63,8 +70,8 @@ class Names(unittest.TestCase):
         self.assertIn("meson.build", FINDER.complaint(script))
 
     def test_a_wrong_name_gets_suggestions(self):
-        self.assertEqual(FINDER.find("metrcs"), {})
-        self.assertIn("did you mean metrics", FINDER.complaint("metrcs"))
+        self.assertEqual(FINDER.find("membrship"), {})
+        self.assertIn("did you mean membership", FINDER.complaint("membrship"))
 
     def test_every_file_of_tests_belongs_to_a_program(self):
         files = {name for name in source_tree.files() if re.fullmatch(r"tests/.*_test\.cpp", name)}

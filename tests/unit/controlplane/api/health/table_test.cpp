@@ -195,11 +195,11 @@ TEST(Problems, AreListedInTheManual) {
                          row.meaning, row.alert.name, row.alert.also.empty() ? "" : ", also if ",
                          row.alert.also_when);
   }
-  test::expect_generated("config/manual/generated/problems.md", "metrics", table);
+  test::expect_generated("config/manual/generated/problems.md", "controlplane-server", table);
 }
 
 TEST(Problems, MakeTheirAlerts) {
-  test::expect_generated(kAlerts, "metrics", alert_rules());
+  test::expect_generated(kAlerts, "controlplane-server", alert_rules());
 }
 
 TEST(Problems, EachHasAnAlertAndEachAlertAProblem) {

@@ -53,7 +53,8 @@ std::string tables_by_area() {
 }
 
 TEST(MetricsPage, ListsWhatIsExported) {
-  test::expect_generated("config/manual/generated/metrics.md", "metrics", tables_by_area());
+  test::expect_generated("config/manual/generated/metrics.md", "controlplane-server",
+                         tables_by_area());
 }
 
 }  // namespace

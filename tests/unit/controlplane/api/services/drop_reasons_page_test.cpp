@@ -54,7 +54,7 @@ TEST(DropReasons, AreListedInTheManual) {
                           capitalised(row.text), capitalised(remedy_for(reason)));
     }
   }
-  test::expect_generated("config/manual/generated/drop-reasons.md", "metrics", text);
+  test::expect_generated("config/manual/generated/drop-reasons.md", "controlplane-server", text);
 }
 
 }  // namespace

@@ -7,7 +7,7 @@
 #include <set>
 #include <tuple>
 
-namespace sluice::controlplane {
+namespace sluice::controlplane::pair_table_test {
 namespace {
 
 using Model = std::set<std::tuple<std::uint64_t, std::uint64_t, std::uint32_t>>;
@@ -94,4 +94,4 @@ TEST(PairTable, TakesLittleMemory) {
 }
 
 }  // namespace
-}  // namespace sluice::controlplane
+}  // namespace sluice::controlplane::pair_table_test

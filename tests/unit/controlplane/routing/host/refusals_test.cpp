@@ -102,8 +102,8 @@ Bytes too_big(const IpAddress& host, std::uint16_t mtu) {
   Bytes packet = refusal(host);
   packet[0] = host.is_v4() ? 3 : 2;
   packet[1] = host.is_v4() ? 4 : 0;
-  store(packet.data() + 6, Big16(mtu));
-  store(packet.data() + (host.is_v4() ? 10 : 12), Big16(host.is_v4() ? 1500 : 1460));
+  sluice::store(packet.data() + 6, Big16(mtu));
+  sluice::store(packet.data() + (host.is_v4() ? 10 : 12), Big16(host.is_v4() ? 1500 : 1460));
   return packet;
 }
 // 0: the packet is ignored.

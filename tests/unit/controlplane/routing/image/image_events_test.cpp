@@ -63,7 +63,7 @@ class ImageEventsTest : public ImageManagerTest {
   void restart_dataplane() {
     disconnect();
     offers_.clear();
-    dataplane_ = std::make_unique<ImageDataplane>(kKey);
+    dataplane_ = std::make_unique<ImageDataplane>(kIdKey);
   }
 };
 

@@ -21,7 +21,7 @@
 
 namespace sluice::controlplane {
 
-inline const HashKey kKey{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16};
+inline const HashKey kIdKey{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15, 16};
 
 inline AdjacencyKey neighbour(unsigned n) {
   return {static_cast<std::uint16_t>(n % 3), static_cast<std::uint16_t>(n % 2 * 100),
@@ -101,7 +101,7 @@ class ImageManagerTest : public ::testing::Test, public ImageLink {
     process_->manager =
         std::make_unique<ImageManager>(process_->programmer, *this, *fs_, std::move(loop),
                                        ImageManagerOptions{.directory = directory_,
-                                                           .key = kKey,
+                                                           .key = kIdKey,
                                                            .table_routes = table_routes_,
                                                            .delta_max = delta_max_,
                                                            .interval_ns = interval_ns_});
@@ -246,7 +246,7 @@ class ImageManagerTest : public ::testing::Test, public ImageLink {
   std::mutex mutex_;
   std::condition_variable arrived_;
   std::deque<std::function<void()>> posted_;
-  std::unique_ptr<ImageDataplane> dataplane_ = std::make_unique<ImageDataplane>(kKey);
+  std::unique_ptr<ImageDataplane> dataplane_ = std::make_unique<ImageDataplane>(kIdKey);
   std::unique_ptr<Process> process_;
   LinkState state_ = LinkState::kDisconnected;
   std::uint8_t sync_id_ = 0;

@@ -68,7 +68,7 @@ TEST_F(ImageManagerTest, ADataplaneThatRestartsGetsTheImageAndTheDifferences) {
   set(4, 2, 8);
   disconnect();
   remove(5);
-  dataplane_ = std::make_unique<ImageDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kIdKey);
   settle();
   expect_right(5000);
   EXPECT_EQ(dataplane_->sent(), 3u) << "not five thousand";
@@ -80,7 +80,7 @@ TEST_F(ImageManagerTest, TheReplayWaitsForTheAnswer) {
     set(n, n % 17);
   settle();
   disconnect();
-  dataplane_ = std::make_unique<ImageDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kIdKey);
   connect();
   pump();
   EXPECT_EQ(dataplane_->sent(), 0u);
@@ -97,7 +97,7 @@ TEST_F(ImageManagerTest, ARefusedImageCostsNothingButTime) {
   settle();
   remove(7);
   disconnect();
-  dataplane_ = std::make_unique<ImageDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kIdKey);
   connect();
   pump();
   answer(link::ObjectRefusal::kDamaged);
@@ -114,7 +114,7 @@ TEST_F(ImageManagerTest, WithoutAnAnswerItGoesOnAlone) {
     set(n, n % 17);
   settle();
   disconnect();
-  dataplane_ = std::make_unique<ImageDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kIdKey);
   connect();
   pump();
   now_ns_ += 31 * kNsPerSecond;
@@ -176,7 +176,7 @@ TEST_F(ImageManagerTest, AfterAPowerCutTheFileIsEnough) {
     set(n, n % 17);
   settle();
   kill();
-  dataplane_ = std::make_unique<ImageDataplane>(kKey);
+  dataplane_ = std::make_unique<ImageDataplane>(kIdKey);
   boot();
   start();
   settle();
@@ -358,7 +358,7 @@ TEST_F(ImageManagerTest, RandomHistories) {
       }
       disconnect();
       offers_.clear();
-      if (below(2) == 0) dataplane_ = std::make_unique<ImageDataplane>(kKey);
+      if (below(2) == 0) dataplane_ = std::make_unique<ImageDataplane>(kIdKey);
     } else if (what < 108) {
       kill();
       for (unsigned i = 0; i < 5; ++i)

@@ -4,7 +4,7 @@
 
 #include <optional>
 
-namespace sluice::controlplane {
+namespace sluice::controlplane::link_starter_test {
 namespace {
 
 constexpr std::uint64_t kBegin = 100 * kNsPerSecond;
@@ -92,4 +92,4 @@ TEST_F(LinkStarterTest, WaitsForTheRouteImage) {
 }
 
 }  // namespace
-}  // namespace sluice::controlplane
+}  // namespace sluice::controlplane::link_starter_test
