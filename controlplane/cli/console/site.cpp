@@ -4,9 +4,10 @@
 #include <openssl/crypto.h>
 
 #include <algorithm>
-#include <charconv>
 
 #include "config/os/read_file.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 #include "sluice/base/utf8.hpp"
 
@@ -82,6 +83,13 @@ Response Site::file(std::string_view name) const {
   if (name == "chart-library.js") {  // without it, the pages say which package is missing
     return {200, kScript, config::read_bytes(kChartLibrary, kMostFileBytes).value_or(""), {}};
   }
+  if (name == "old-phrases.js") {
+    JsonWriter json(false);
+    json.begin_array();
+    for (const auto& [old, current, context] : old_phrases())
+      json.begin_array().value(old).value(current).value(context).end_array();
+    return {200, kScript, "export default " + json.end_array().take(), {}};
+  }
   if (const char* const type = type_of_file(name)) {
     auto text = config::read_bytes(fmt::format("{}/{}", options_.pages, name), kMostFileBytes);
     if (text) return {200, type, std::move(*text), {}};
@@ -93,9 +101,10 @@ Response Site::rates(const Pairs& query) const {
   constexpr std::chrono::milliseconds kNearlyASecond{800};
   std::uint64_t after_ms = 0;
   for (const auto& [name, value] : query) {
-    const char* const end = value.data() + value.size();
-    if (name != "after" || std::from_chars(value.data(), end, after_ms).ptr != end)
+    const auto number = parse_number<std::uint64_t>(value.empty() ? "0" : value);
+    if (name != "after" || !number)
       return refuse(400, "this query accepts only the option 'after', which must be a number");
+    after_ms = *number;
   }
   sampler_.sample_after(kNearlyASecond);
   JsonWriter json(false);

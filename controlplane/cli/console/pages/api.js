@@ -1,7 +1,11 @@
 // Queries to the console, and the addresses of views. The secret arrives behind the # of the link, which browsers do
 // not send; it is taken out of the address at once, so that the address of a view can be shared.
 
-import {reworded} from './format.js';
+import OLD_PHRASES from './old-phrases.js';  // The console's server generates this file.
+
+// The router's JSON keeps the words of earlier releases.
+const reworded = (text) => OLD_PHRASES.reduce(
+  (result, [old, current, context]) => (result.includes(context) ? result.replace(old, current) : result), text);
 
 // A message or text without a remedy may come from an application, and stays as it is.
 function revive(key, value) {

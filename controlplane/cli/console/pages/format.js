@@ -14,17 +14,6 @@ export const sum = (values) => values.reduce((a, b) => a + b, 0);
 // The first page shows the socket's path once, and a copied command always has it.
 export const withoutSocket = (line) => line.replace(/^sluice --socket (?:'[^']*'|\\'|[^ '\\])+/, 'sluice');
 
-// The router's JSON keeps the words of earlier releases. The command's guide/vocabulary.cpp does the same.
-const OLD_PHRASES = [
-  [/no member (can|is reachable|of the sender)/, 'no replica $1'],
-  [/(choose|available|to one) member/, '$1 replica'],
-  [/members (are chosen|than)/, 'replicas $1'],
-  ['seal (encrypt)', 'encrypt'],
-  ['cannot seal', 'cannot encrypt'],
-  [/the validity of (pass .*) ends at/, '$1 expires at'],
-];
-export const reworded = (text) => OLD_PHRASES.reduce((result, [old, current]) => result.replace(old, current), text);
-
 export function scaled(value) {
   if (value < 10) return String(Math.round(value * 10) / 10);
   return short.format(value < 1000 ? Math.round(value) : value).replace('K', 'k');

@@ -5,11 +5,6 @@
 namespace sluice::cli {
 namespace {
 
-struct Renaming {
-  std::string_view old;
-  std::string_view current;
-};
-
 constexpr Renaming kAliases[] = {{"members", "replicas"}, {"all-members", "all-replicas"},
                                  {"seal", "encryption"},  {"cannot-seal", "cannot-encrypt"},
                                  {"ending", "expiring"},  {"lasts", "expires-in"},
@@ -32,26 +27,29 @@ constexpr Renaming kOldPhrases[] = {
     {"sealed calls", "encrypted calls"},
     {"has no member;", "has no replica;"},
     {"cannot seal", "cannot encrypt"},
+    {" ends at ", " expires at ", "the validity of pass"},
+    {"the validity of pass", "pass"},
 };
 
 }  // namespace
 
 std::string_view alias_of(std::string_view name) noexcept {
-  for (const auto& [old, current] : kAliases)
-    if (old == name) return current;
+  for (const Renaming& alias : kAliases)
+    if (alias.old == name) return alias.current;
   return {};
+}
+
+std::span<const Renaming> old_phrases() noexcept {
+  return kOldPhrases;
 }
 
 std::string reworded(std::string_view text) {
   std::string result = printable(text);
-  const auto replace = [&](std::string_view old, std::string_view current) {
+  for (const auto& [old, current, context] : kOldPhrases) {
     const auto at = result.find(old);
-    if (at != std::string::npos) result.replace(at, old.size(), current);
-    return at != std::string::npos;
-  };
-  for (const auto& [old, current] : kOldPhrases)
-    replace(old, current);
-  if (replace("the validity of pass", "pass")) replace(" ends at ", " expires at ");
+    if (at != std::string::npos && result.contains(context))
+      result.replace(at, old.size(), current);
+  }
   return result;
 }
 

@@ -7,7 +7,7 @@ import test from 'node:test';
 const load = (name) => import(`data:text/javascript,${encodeURIComponent(
   readFileSync(new URL(`../../../../controlplane/cli/console/pages/${name}`, import.meta.url), 'utf8'))}`);
 const {graphOf, isInactive, keyOf, neighbours} = await load('graph.js');
-const {reworded, withoutSocket} = await load('format.js');
+const {withoutSocket} = await load('format.js');
 const {totalsOf} = await load('totals.js');
 const {layOut} = await load('layout.js');
 
@@ -94,11 +94,6 @@ test('panels omit the socket, however it is quoted', () => {
   for (const option of ['', '--socket /run/api.sock ', `--socket '/ann'\\''s files/api.sock' `]) {
     assert.equal(withoutSocket(`sluice ${option}capability show 'a and b'`), `sluice capability show 'a and b'`);
   }
-});
-
-test('capabilities have replicas, and bonds have members', () => {
-  assert.equal(reworded('capability has no available member'), 'capability has no available replica');
-  assert.equal(reworded('member eth1 has no link'), 'member eth1 has no link');
 });
 
 // `callers` maps each name to its calls, of which half have failed.

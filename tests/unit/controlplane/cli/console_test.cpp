@@ -6,6 +6,7 @@
 #include <random>
 
 #include "controlplane/cli/console/site.hpp"
+#include "controlplane/cli/shell/guide/vocabulary.hpp"
 #include "controlplane/cli/shell/parse.hpp"
 #include "fixture.hpp"
 
@@ -44,6 +45,14 @@ TEST_F(Console, AnswersWhatTheCommandPrints) {
       router_.run({"capability", "members", "translate/* and gpu", "--tenant", "1", "--json"});
   EXPECT_EQ(got["answer"], nlohmann::json::parse(ran.out));
   EXPECT_EQ(json_of(get("/api/agent/show", {{"agent", "a/b/c/d"}}))["error"]["code"], "not found");
+}
+
+TEST_F(Console, GivesItsPagesThePhrasesThatTheCommandsReplace) {
+  const std::string module = site_.answer(get("/old-phrases.js"), 9465).body;
+  ASSERT_TRUE(module.starts_with("export default ["));
+  const auto phrases = nlohmann::json::parse(module.substr(module.find('[')));
+  EXPECT_EQ(phrases.size(), old_phrases().size());
+  EXPECT_EQ(std::ranges::count(phrases, nlohmann::json{"sealed calls", "encrypted calls", ""}), 1);
 }
 
 TEST_F(Console, RefusesWithoutTheSecretAndForOtherSites) {
