@@ -2,8 +2,8 @@
 
 #include <algorithm>
 #include <cctype>
-#include <charconv>
 #include "sluice/base/misleading_text.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/selector.hpp"
 #include "sluice/base/text.hpp"
 
@@ -85,10 +85,8 @@ std::string_view agent_row_form(bool with_endpoint) noexcept {
 }
 
 std::optional<std::uint16_t> tenant_in(std::string_view cell) noexcept {
-  std::uint16_t number = 0;
-  const auto [end, error] = std::from_chars(cell.begin(), cell.end(), number);
-  if (error != std::errc() || end != cell.end() || number == 0) return std::nullopt;
-  return number;
+  const auto number = parse_number<std::uint16_t>(cell);
+  return number == 0 ? std::nullopt : number;
 }
 
 void split_capabilities(std::string_view cell, std::vector<std::string_view>& names) {

@@ -9,6 +9,8 @@
 #include <optional>
 #include <span>
 
+#include "sluice/base/parse_number.hpp"
+
 namespace sluice::config {
 namespace {
 
@@ -61,9 +63,7 @@ bool has_unit(std::string_view text) {
 }  // namespace
 
 Result<std::uint64_t> parse_count(std::string_view text) {
-  std::uint64_t whole = 0;  // exact where a double is not
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), whole);
-  if (error == std::errc{} && end == text.data() + text.size()) return whole;
+  if (const auto whole = parse_number<std::uint64_t>(text)) return *whole;  // A double may round.
   const auto value = in_units(text, kCounts);
   // A decimal such as 4.1 has no exact binary form.
   if (!value || std::abs(*value - std::round(*value)) > *value * 1e-15)

@@ -1,18 +1,16 @@
 #include "dataplane/io/receive_ring.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <string>
 #include <string_view>
+
+#include "sluice/base/parse_number.hpp"
 
 namespace sluice::dataplane {
 namespace {
 
 std::uint32_t number_argument(const config::Device& device, std::string_view key) {
-  const std::string text = device.argument(key).value_or("");
-  std::uint32_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return leading_number<std::uint32_t>(device.argument(key).value_or(""));
 }
 
 }  // namespace

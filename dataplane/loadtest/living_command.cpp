@@ -21,6 +21,7 @@
 #include "dataplane/loadtest/living_agents.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/json_writer.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/result.hpp"
 #include "sluice/base/text_file.hpp"
 #include "sluice/loadtest/neighbor.hpp"
@@ -124,12 +125,10 @@ Result<LivingAgents> make_agents(const LivingArguments& arguments) {
   const std::string& text = arguments.address;
   const std::size_t slash = std::min(text.find('/'), text.size());
   const auto router = parse_ip(text.substr(0, slash));
-  const char* end = text.data() + text.size();
-  unsigned prefix = 0;
-  const bool has_prefix =
-      slash + 1 < text.size() && std::from_chars(text.data() + slash + 1, end, prefix).ptr == end;
+  const unsigned prefix =
+      slash < text.size() ? parse_number<unsigned>(text.substr(slash + 1)).value_or(0) : 0;
   const unsigned bits = router && router->is_v4() ? 32 : 128;
-  if (!router || !has_prefix || prefix == 0 || prefix > bits - 3)
+  if (!router || prefix == 0 || prefix > bits - 3)
     return wrong(
         "--address: expected the router's address in a subnet of 8 or more addresses, such as "
         "10.0.1.1/24");

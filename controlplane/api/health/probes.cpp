@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
-#include <charconv>
 #include <chrono>
 #include <filesystem>
 
@@ -22,6 +21,7 @@
 #include "sluice/agent/udp_socket.hpp"
 #include "sluice/base/clock.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 #include "sluice/base/unique_fd.hpp"
 
@@ -32,12 +32,6 @@ namespace {
 enum class Answer : std::uint8_t { kUnknown, kRefused, kSilent, kGiven };
 
 constexpr int kAnswerSeconds = 4;
-
-std::uint64_t number_in(std::string_view text) {
-  std::uint64_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
 
 // Returns the rest of the line that begins so; empty if there is none.
 std::string_view after(std::string_view text, std::string_view start) {
@@ -81,7 +75,7 @@ Answer fetch_metrics(const Endpoint& listen, std::string& text) {
 // These are the metrics of release 0.4.0. New state belongs only in the reports.
 void read_metrics(std::string_view text, const config::GatewayLimits& limits, GatewayFacts& to) {
   const auto value = [&](std::string_view name) {
-    return number_in(after(text, fmt::format("sluice_gateway_{} ", name)));
+    return leading_number<std::uint64_t>(after(text, fmt::format("sluice_gateway_{} ", name)));
   };
   to.is_attached = value("attached") != 0;
   to.reload_failed = value("reload_failed") != 0;
@@ -225,18 +219,18 @@ GatewayFile look_at_gateway_file(const std::string& file, const GatewaySockets& 
 
 std::vector<AgentUnit> units_in(std::string_view shown, std::uint64_t monotonic_now_ns) {
   using probing::after;
-  using probing::number_in;
   std::vector<AgentUnit> units;
   while (!shown.empty()) {
     const std::string_view block = shown.substr(0, shown.find("\n\n"));
     shown.remove_prefix(std::min(block.size() + 2, shown.size()));
     const std::string_view name = after(block, "Id=");
     if (name.empty()) continue;
-    const std::uint64_t since_ns = number_in(after(block, "ActiveEnterTimestampMonotonic=")) * 1000;
+    const std::uint64_t since_ns =
+        leading_number<std::uint64_t>(after(block, "ActiveEnterTimestampMonotonic=")) * 1000;
     units.push_back({.name = std::string(name.substr(0, name.rfind(".service"))),
                      .is_enabled = after(block, "UnitFileState=") == "enabled",
                      .state = std::string(after(block, "SubState=")),
-                     .restarts = number_in(after(block, "NRestarts=")),
+                     .restarts = leading_number<std::uint64_t>(after(block, "NRestarts=")),
                      .runs_ns = monotonic_now_ns - std::min(since_ns, monotonic_now_ns)});
   }
   return units;

@@ -4,8 +4,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <string_view>
+
+#include "sluice/base/parse_number.hpp"
 
 namespace sluice::cli::setup {
 namespace {
@@ -65,11 +66,8 @@ Result<bool> polls_admin_queue(const System& system, const config::PciDevice& de
                             "was built with {}.{:02}; remove the argument",
                             text, system.dpdk_release() / 100, system.dpdk_release() % 100));
   }
-  unsigned interval_ms = 0;
-  const char* end = found->data() + found->size();
-  const auto parsed = std::from_chars(found->data() + kKey.size(), end, interval_ms);
-  if (parsed.ec == std::errc() && parsed.ptr == end && interval_ms <= kLongestMs)
-    return interval_ms > 0;  // 0 selects interrupts.
+  const auto interval_ms = parse_number<unsigned>(std::string_view(*found).substr(kKey.size()));
+  if (interval_ms && *interval_ms <= kLongestMs) return *interval_ms > 0;  // 0 selects interrupts.
   return fail(ErrorCode::kInvalidArgument,
               fmt::format("{}: control_path_poll_interval must be 0 to {} (milliseconds)", text,
                           kLongestMs));

@@ -7,11 +7,11 @@
 #include <unistd.h>
 
 #include <cerrno>
-#include <charconv>
 #include <cstring>
 #include <filesystem>
 
 #include "config/os/whole_file.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::cli::setup {
@@ -92,10 +92,7 @@ std::string last_lines(std::string_view text, std::size_t count) {
 }
 
 std::uint32_t number_in(std::string_view text) {
-  text = trimmed(text);
-  std::uint32_t number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
+  return leading_number<std::uint32_t>(trimmed(text));
 }
 
 }  // namespace sluice::cli::setup

@@ -3,17 +3,14 @@
 #include <sys/ioctl.h>
 
 #include <algorithm>
-#include <charconv>
-#include <cstring>
+
+#include "sluice/base/parse_number.hpp"
 
 namespace sluice::cli {
 
 std::size_t terminal_columns(const char* variable, int fd) {
-  if (variable != nullptr) {
-    const char* const end = variable + std::strlen(variable);
-    std::size_t columns = 0;
-    if (std::from_chars(variable, end, columns).ptr == end && columns > 0) return columns;
-  }
+  const auto columns = parse_number<std::size_t>(variable != nullptr ? variable : "");
+  if (columns && *columns > 0) return *columns;
   winsize size{};
   // A serial console reports a width of 0.
   return ::ioctl(fd, TIOCGWINSZ, &size) == 0 && size.ws_col > 0 ? size.ws_col : kDefaultColumns;

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <filesystem>
 #include <set>
 
@@ -15,6 +14,7 @@
 #include "config/os/whole_file.hpp"
 #include "sluice/agent/hmac.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::cli {
@@ -146,13 +146,6 @@ std::string text_of(const BackupList& list) {
   return text;
 }
 
-template <class T>
-bool read_number(std::string_view digits, T& number, int base = 10) {
-  const char* const end = digits.data() + digits.size();
-  const auto result = std::from_chars(digits.data(), digits.data() + digits.size(), number, base);
-  return result.ec == std::errc() && result.ptr == end;
-}
-
 // `offset`: of the first header behind the list; `end`: of the last file.
 std::optional<BackupList> parse_list(std::string_view text, std::uint64_t offset,
                                      std::uint64_t end) {
@@ -163,16 +156,21 @@ std::optional<BackupList> parse_list(std::string_view text, std::uint64_t offset
   };
   list.router = value_of("router");
   list.release = value_of("release");
-  if (list.router.empty() || !read_number(value_of("time-ns"), list.time_ns)) return std::nullopt;
+  const auto time_ns = parse_number<decltype(list.time_ns)>(value_of("time-ns"));
+  if (list.router.empty() || !time_ns) return std::nullopt;
+  list.time_ns = *time_ns;
   while (!text.empty() && list.files.size() < kMaxSavedFiles) {
     std::string_view line = cut(text, '\n');
     SavedFile& file = list.files.emplace_back();
     const auto* const role = std::ranges::find(kRoles, cut(line, ' '));
-    if (role == kRoles.end() || !read_number(cut(line, ' '), file.mode, 8)) return std::nullopt;
-    file.role = static_cast<Role>(role - kRoles.begin());
+    const auto mode = parse_number<decltype(file.mode)>(cut(line, ' '), 8);
     file.user = cut(line, ' ');
     file.group = cut(line, ' ');
-    if (!read_number(cut(line, ' '), file.bytes) || file.bytes > end) return std::nullopt;
+    const auto bytes = parse_number<std::uint64_t>(cut(line, ' '));
+    if (role == kRoles.end() || !mode || !bytes || *bytes > end) return std::nullopt;
+    file.role = static_cast<Role>(role - kRoles.begin());
+    file.mode = *mode;
+    file.bytes = *bytes;
     file.path = line;
     file.offset = offset + kBlock;
     offset = file.offset + in_blocks(file.bytes);
@@ -211,9 +209,9 @@ Result<std::uint64_t> check_whole(int file, const std::string& path, std::uint64
     return Status();
   });
   if (!read) return std::unexpected(read.error());
-  std::uint64_t bytes = 0;
+  const std::uint64_t bytes =
+      parse_number<std::uint64_t>(std::string_view(*head).substr(kSizeAt, 11), 8).value_or(end);
   if (*tail != tail_of(hash.finish()) ||
-      !read_number(std::string_view(*head).substr(kSizeAt, 11), bytes, 8) ||
       bytes > std::min<std::uint64_t>(kMaxListBytes, end - kBlock)) {
     return refused(path, "is damaged: its checksum is wrong; use another copy or an older backup");
   }

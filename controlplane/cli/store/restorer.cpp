@@ -11,7 +11,6 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <csignal>
 #include <filesystem>
 #include <ranges>
@@ -31,6 +30,7 @@
 #include "controlplane/store/manifest.hpp"
 #include "controlplane/store/route_tables.hpp"
 #include "sluice/base/clock.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::cli {
@@ -70,10 +70,7 @@ std::optional<unsigned> id_of_owner(const std::string& name, bool is_group) {
     ::getpwnam_r(name.c_str(), &user, buffer.data(), buffer.size(), &has_user);
   }
   if (has_user != nullptr || has_group != nullptr) return is_group ? its.gr_gid : user.pw_uid;
-  unsigned number = 0;
-  const char* const end = name.data() + name.size();
-  if (name.empty() || std::from_chars(name.data(), end, number).ptr != end) return std::nullopt;
-  return number;
+  return parse_number<unsigned>(name);
 }
 
 bool is_folder(const Place& place) {

@@ -4,7 +4,6 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -12,6 +11,7 @@
 #include "config/os/private_file.hpp"
 #include "config/os/read_file.hpp"
 #include "config/process/log.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::replication {
@@ -27,11 +27,9 @@ std::optional<RouterExpiries> parse_routers(std::string_view text, std::uint64_t
   RouterExpiries routers;
   while (!text.empty()) {
     std::string_view name = cut(text, '\n');
-    const std::string_view number = cut(name, ' ');
-    std::uint64_t expiry_s = 0;
-    const auto [end, error] = std::from_chars(number.begin(), number.end(), expiry_s);
-    if (error != std::errc() || end != number.end() || name.empty()) return std::nullopt;
-    if (expiry_s == 0) expiry_s = UINT64_MAX;
+    const auto number = parse_number<std::uint64_t>(cut(name, ' '));
+    if (!number || name.empty()) return std::nullopt;
+    const std::uint64_t expiry_s = *number == 0 ? UINT64_MAX : *number;
     if (expiry_s <= epoch_s) continue;
     const std::uint64_t left_s = std::min(expiry_s - epoch_s, kKeepFailedNs / kNsPerSecond);
     routers.emplace(name, now_ns + (left_s * kNsPerSecond));

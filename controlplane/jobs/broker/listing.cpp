@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include "controlplane/jobs/store/tables.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/bytes.hpp"
+#include "sluice/base/parse_number.hpp"
 
 namespace sluice::jobs {
 
@@ -22,10 +22,7 @@ std::string Listing::cursor_text(const LaneKey& lane, const Cursor& cursor) {
 }
 
 std::optional<Listing::Cursor> Listing::read_cursor(const LaneKey& lane, std::string_view text) {
-  std::int64_t seq = 0;
-  const char* end = text.data() + text.size();
-  if (const auto read = std::from_chars(text.data(), text.data() + text.size(), seq);
-      read.ec == std::errc{} && read.ptr == end && seq >= 0)
+  if (const std::int64_t seq = parse_number<std::int64_t>(text).value_or(-1); seq >= 0)
     return lane.service.empty() ? Cursor{.after = seq} : Cursor{.old_jobs_after = seq};
   const auto bytes = ledger_.vault().decrypt(Id(), {lane.tenant, lane.service, {}}, Kind::kCursor,
                                              agent::detail::from_base64url(text).value_or(""));

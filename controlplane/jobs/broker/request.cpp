@@ -4,11 +4,11 @@
 #include <fmt/ranges.h>
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <cmath>
 #include <span>
 #include "sdk/core/engine/caller/call_options.hpp"
 #include "sluice/agent/pass.hpp"
+#include "sluice/base/parse_number.hpp"
 
 namespace sluice::jobs {
 namespace {
@@ -31,11 +31,8 @@ class FieldReader {
   template <class T>
   T number(std::string_view name, T least, T most, T fallback) {
     if (!has(name)) return fallback;
-    const std::string digits = text(name);
-    const char* end = digits.data() + digits.size();
-    T value{};
-    const auto read = std::from_chars(digits.data(), end, value);
-    if (read.ec == std::errc{} && read.ptr == end && value >= least && value <= most) return value;
+    const auto value = parse_number<T>(text(name));
+    if (value && *value >= least && *value <= most) return *value;
     reject(std::is_integral_v<T>
                ? fmt::format("'{}' must be an integer from {} to {}", name, least, most)
                : fmt::format("'{}' must be a number of seconds from {} to 2592000 (30 days)", name,

@@ -6,8 +6,8 @@
 #include <simdjson.h>
 
 #include <algorithm>
-#include <charconv>
 
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
@@ -221,9 +221,7 @@ std::size_t Json::levels() const noexcept {
 }
 
 std::optional<std::uint64_t> Json::number() const noexcept {
-  std::uint64_t value = 0;
-  const auto [end, error] = std::from_chars(raw_.begin(), raw_.end(), value);
-  return error == std::errc() && end == raw_.end() ? std::optional(value) : std::nullopt;
+  return parse_number<std::uint64_t>(raw_);
 }
 
 std::optional<std::vector<Json>> Json::elements() const {

@@ -1,5 +1,4 @@
 // Which route takes a request, and the route of plain calls.
-#include <charconv>
 #include <cmath>
 
 #include "dataplane/gateway/http/exchange.hpp"
@@ -7,6 +6,7 @@
 #include "dataplane/gateway/http/reply_body.hpp"
 #include "dataplane/gateway/http/routes.hpp"
 #include "sluice/agent/conversation.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway {
@@ -14,13 +14,6 @@ namespace plain {
 namespace {
 
 constexpr std::string_view kJsonType = "application/json";
-
-template <class T>
-bool read_number(std::string_view text, T& number) noexcept {
-  const char* end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, number);  // NOLINT(bugprone-*): has end
-  return read.ec == std::errc{} && read.ptr == end;
-}
 
 std::unexpected<Failure> invalid(std::string text) {
   return std::unexpected(refused(Refusal::kInvalid, std::move(text)));
@@ -40,8 +33,11 @@ std::expected<void, Failure> read_query(const HttpRequest& request, Ask& ask) {
   if (ask.mode == Mode::kPost) read_seconds(request, "lifetime", ask.lifetime_ms);
   if (const auto text = request.parameter("conversation"))
     ask.conversation = agent::conversation_key(*text);
-  if (const auto text = request.parameter("type"); text && !read_number(*text, ask.type))
-    return invalid("'type' must be a number from 0 to 65534");
+  if (const auto text = request.parameter("type")) {
+    const auto type = parse_number<decltype(ask.type)>(*text);
+    if (!type) return invalid("'type' must be a number from 0 to 65534");
+    ask.type = *type;
+  }
   const std::string repeatable = request.parameter("repeatable").value_or("0");
   if (repeatable != "0" && repeatable != "1") return invalid("'repeatable' must be 0 or 1");
   ask.repeatable = repeatable == "1";
@@ -153,8 +149,8 @@ bool read_seconds(const HttpRequest& request, std::string_view name, std::uint32
   constexpr double kLongestS = UINT32_MAX / 1000;  // NOLINT(bugprone-integer-division)
   const auto text = request.parameter(name);
   if (!text) return true;
-  double seconds = 0;
-  if (!plain::read_number(*text, seconds) || !(seconds >= 0 && seconds <= kLongestS)) return false;
+  const double seconds = parse_number<double>(*text).value_or(-1);
+  if (!(seconds >= 0 && seconds <= kLongestS)) return false;
   ms = static_cast<std::uint32_t>(std::ceil(seconds * 1000));
   return true;
 }
@@ -163,10 +159,8 @@ void read_route_options(const HttpRequest& request, Ask& ask) {
   ask.eager = request.parameter("eager") == "1";
   ask.reroute = request.parameter("reroute") == "1";
   ask.traces_route = request.parameter("trace") == "1";
-  const auto text = request.parameter("priority");
-  std::uint8_t priority = 0;
-  if (text && plain::read_number(*text, priority) && priority <= SLUICE_HIGHEST_PRIORITY)
-    ask.priority = priority;
+  const auto priority = parse_number<std::uint8_t>(request.parameter("priority").value_or(""));
+  if (priority && *priority <= SLUICE_HIGHEST_PRIORITY) ask.priority = *priority;
 }
 
 std::expected<Ask, Failure> ask_of(Exchange& exchange, const CallAddress& address) {

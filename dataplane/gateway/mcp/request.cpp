@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <map>
 #include <set>
 
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/text.hpp"
 
 namespace sluice::gateway::mcp {
@@ -35,20 +35,14 @@ Rejection mismatch(const ClientMessage& message, std::string_view header) {
                          "the header " + std::string(header) + " does not agree with the body")};
 }
 
-std::optional<double> number_in(std::string_view text) {
-  double value = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), value);
-  return error == std::errc() && end == text.end() ? std::optional(value) : std::nullopt;
-}
-
 bool header_agrees(const HttpRequest& request, std::string_view name, Json value) {
   if (!value || value.is_null() || value.is_object() || value.is_array())
     return request.count(name) == 0;
   const auto header = request.decoded_header(name);
   if (!header) return false;
   if (value.is_text()) return header == value.text();
-  const auto number = value.is_number() ? number_in(*header) : std::nullopt;
-  return *header == value.raw() || (number && number == number_in(value.raw()));
+  const auto number = value.is_number() ? parse_number<double>(*header) : std::nullopt;
+  return *header == value.raw() || (number && number == parse_number<double>(value.raw()));
 }
 
 // Some servers read names without regard to their case, also that of letters beyond ASCII. They

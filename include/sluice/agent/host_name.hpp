@@ -3,12 +3,13 @@
 #pragma once
 
 #include <algorithm>
-#include <charconv>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+
+#include "sluice/base/parse_number.hpp"
 
 namespace sluice::agent {
 
@@ -27,10 +28,8 @@ inline std::optional<HostName> parse_host_name(std::string_view text, std::uint1
   const std::size_t colon = std::min(text.find(':'), text.size());
   HostName host{std::string(text.substr(0, colon)), default_port};
   if (colon != text.size()) {
-    const std::string digits(text.substr(colon + 1));
-    const char* end = digits.data() + digits.size();
-    const auto read = std::from_chars(digits.data(), end, host.port);
-    if (read.ec != std::errc{} || read.ptr != end || host.port == 0) return std::nullopt;
+    host.port = parse_number<std::uint16_t>(text.substr(colon + 1)).value_or(0);
+    if (host.port == 0) return std::nullopt;
   }
   std::string_view rest = host.name;
   if (rest.size() > kMostBytes || rest.starts_with("sluice-pass1.")) return std::nullopt;

@@ -21,6 +21,7 @@
 #include "sluice/agent/auth.hpp"
 #include "sluice/base/base64.hpp"
 #include "sluice/base/expression.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/protobuf.hpp"
 #include "sluice/base/traits.hpp"
 
@@ -383,12 +384,8 @@ inline Lacks lacks_for(const PassClaims& claims, std::string_view capability) no
   constexpr std::string_view kWeight = "weight:";
   if (capability == kDrainingName) return Lacks::kNothing;
   if (capability.starts_with(kWeight)) {
-    const std::string_view digits = capability.substr(kWeight.size());
-    const char* end = digits.data() + digits.size();
-    std::uint32_t weight = 0;
-    const auto read = std::from_chars(digits.data(), end, weight);  // NOLINT(bugprone-*): has end
-    const bool ok = read.ec == std::errc{} && read.ptr == end && weight <= claims.weight;
-    return ok ? Lacks::kNothing : Lacks::kWeight;
+    const auto weight = parse_number<std::uint32_t>(capability.substr(kWeight.size()));
+    return weight && *weight <= claims.weight ? Lacks::kNothing : Lacks::kWeight;
   }
   const bool is_shard = capability.starts_with("shard:");
   const bool ok = std::ranges::any_of(claims.offer, [&](const std::string& offer) {

@@ -1,12 +1,12 @@
 #include "sdk/core/jobs/client.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <chrono>
 #include <thread>
 #include <utility>
 
 #include "sluice/base/clock.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/base/random.hpp"
 
 namespace sluice::job_client {
@@ -23,27 +23,19 @@ std::string_view field(const jobs::Fields& fields, std::string_view name) {
   return found == fields.end() ? std::string_view() : found->second;
 }
 
-// Returns 0 if the text is not such a number.
-template <class Number>
-Number number_in(std::string_view text) {
-  Number number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
-  return number;
-}
-
 std::uint64_t ms_in(std::string_view seconds) {
-  const auto whole = number_in<std::uint64_t>(cut(seconds, '.'));
-  return whole * 1000 + number_in<std::uint64_t>((std::string(seconds) + "000").substr(0, 3));
+  const auto whole = leading_number<std::uint64_t>(cut(seconds, '.'));
+  return whole * 1000 + leading_number<std::uint64_t>((std::string(seconds) + "000").substr(0, 3));
 }
 
 std::optional<Failure> error_in(const jobs::Fields& fields) {
-  const auto reason = number_in<unsigned>(field(fields, "reason"));
+  const auto reason = leading_number<unsigned>(field(fields, "reason"));
   if (reason == 0) return std::nullopt;
-  const auto delivered = number_in<unsigned>(field(fields, "delivered"));
+  const auto delivered = leading_number<unsigned>(field(fields, "delivered"));
   return Failure{.reason = static_cast<sluice_reason>(std::min<unsigned>(reason, SLUICE_SYSTEM)),
                  .delivered = static_cast<sluice_delivered>(
                      std::min<unsigned>(delivered, SLUICE_MAYBE_DELIVERED)),
-                 .code = number_in<std::uint16_t>(field(fields, "code")),
+                 .code = leading_number<std::uint16_t>(field(fields, "code")),
                  .text = std::string(field(fields, "error"))};
 }
 
@@ -125,15 +117,15 @@ JobStatus JobStatus::of(const jobs::Fields& fields, std::string_view history) {
   status.user = field(fields, "user");
   status.metadata = field(fields, "metadata");
   status.state = field(fields, "state");
-  status.attempt = number_in<std::uint32_t>(field(fields, "attempt"));
+  status.attempt = leading_number<std::uint32_t>(field(fields, "attempt"));
   status.due_ms = ms_in(field(fields, "due"));
   status.ends_ms = ms_in(field(fields, "ends"));
-  status.type = number_in<std::uint16_t>(field(fields, "type"));
+  status.type = leading_number<std::uint16_t>(field(fields, "type"));
   status.from = parse_id(field(fields, "from")).value_or(Id{});
   status.warning = field(fields, "warning");
   status.error = error_in(fields);
   status.key = field(fields, "key");
-  if (fields.contains("size")) status.size = number_in<std::uint64_t>(field(fields, "size"));
+  if (fields.contains("size")) status.size = leading_number<std::uint64_t>(field(fields, "size"));
   status.submitted_ms = ms_in(field(fields, "submitted"));
   status.pass = field(fields, "pass");
   status.obstacle = field(fields, "obstacle");
@@ -141,7 +133,7 @@ JobStatus JobStatus::of(const jobs::Fields& fields, std::string_view history) {
   status.has_expired_pass = field(fields, "revoked") == "expired";
   while (!history.empty()) {
     if (const auto line = jobs::take_line(history)) {
-      status.history.push_back({number_in<std::uint32_t>(field(*line, "attempt")),
+      status.history.push_back({leading_number<std::uint32_t>(field(*line, "attempt")),
                                 std::string(field(*line, "worker")), ms_in(field(*line, "started")),
                                 ms_in(field(*line, "ended")), error_in(*line)});
     }

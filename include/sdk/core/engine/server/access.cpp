@@ -1,12 +1,12 @@
 #include "sdk/core/engine/server/access.hpp"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "sdk/core/engine/common/tool_call.hpp"
 #include "sluice/agent/pass.hpp"
 #include "sluice/base/names.hpp"
+#include "sluice/base/parse_number.hpp"
 #include "sluice/wire/frame.hpp"
 
 namespace sluice::agentlib {
@@ -28,9 +28,8 @@ struct CallerPattern {
     const std::size_t at = text.find('@');
     CallerPattern pattern{text.substr(0, at), own_tenant};
     if (at == std::string_view::npos) return pattern;
-    const char* end = text.data() + text.size();
-    const auto read = std::from_chars(text.data() + at + 1, end, pattern.tenant);
-    if (read.ec != std::errc{} || read.ptr != end || pattern.tenant == 0) return std::nullopt;
+    pattern.tenant = parse_number<decltype(pattern.tenant)>(text.substr(at + 1)).value_or(0);
+    if (pattern.tenant == 0) return std::nullopt;
     return pattern;
   }
   bool matches(std::string_view its_service, std::uint32_t its_tenant) const noexcept {
