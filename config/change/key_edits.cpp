@@ -143,10 +143,10 @@ Result<std::string> confirm_item(Node& document, const NamedKey& key, const KeyE
     if (present != nullptr ? same_meaning(own, wanted, *present, document)
                            : is_default_value(own, wanted, document))
       continue;
-    return invalid_edit(
-        fmt::format("{0} already exists, and its key {1} differs, which --idempotent does not "
-                    "accept; `sluice config set {0}.{1} VALUE` changes it",
-                    name, wanted.key));
+    return invalid_edit(fmt::format(
+        "{0} already exists, and its key {1} differs{2}; `sluice config set {0}.{1} "
+        "VALUE` changes it",
+        name, wanted.key, edit.is_idempotent ? ", which --idempotent does not accept" : ""));
   }
   const auto moved = place_rule(document, key, edit.position);
   if (!moved) return std::unexpected(moved.error());

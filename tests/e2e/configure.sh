@@ -86,6 +86,9 @@ configure add ports.p1.addresses fd88::1/64
 check "a restart fails if the kernel refuses a new address" refused 'kernel refused address fd88::1/64' \
   ask config commit --restart
 check "and so does a retry" refused 'kernel refused address fd88::1/64' ask config commit --idempotent
+configure set dataplane.burst 16
+check "a later restart succeeds" configure commit --restart
+check "and warns of that address" grep -q '^warning: the kernel refused address fd88::1/64' "$work/said"
 configure delete ports.p1.addresses fd88::1/64
 configure set store.workers 1
 configure set api.socket /run/r/other.sock

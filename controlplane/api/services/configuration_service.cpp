@@ -170,12 +170,14 @@ grpc::Status ConfigurationService::Confirm(grpc::ServerContext*, const api::Conf
 grpc::Status ConfigurationService::CheckKernel(grpc::ServerContext*,
                                                const api::CheckKernelRequest* request,
                                                api::CheckKernelReply* reply) {
-  const auto& before = request->before_restart().names();
-  const auto accepted = request->has_before_restart()
-                            ? KernelChanges::Names(before.begin(), before.end())
-                            : kernel_.configured();
-  reply->set_failure(kernel_.wait(accepted, !request->has_before_restart()).failure);
-  reply->mutable_accepted()->mutable_names()->Add(accepted.begin(), accepted.end());
+  const auto& given = request->before_restart().names();
+  const bool is_retry = !request->has_before_restart();
+  const auto before =
+      is_retry ? kernel_.configured() : KernelChanges::Names(given.begin(), given.end());
+  const KernelOutcome outcome = kernel_.wait(before, is_retry);
+  reply->set_failure(outcome.failure);
+  reply->mutable_notes()->Add(outcome.notes.begin(), outcome.notes.end());
+  reply->mutable_accepted()->mutable_names()->Add(before.begin(), before.end());
   return grpc::Status::OK;
 }
 

@@ -46,11 +46,14 @@ void allow_slow_answers(Context& c) {
 }
 
 // For the commands whose outcome is not in the reply to a commit. Earlier releases cannot check.
-Outcome check_kernel(Client& client, const api::CheckKernelRequest& request = {}) {
+Outcome check_kernel(Context& c, Client& client, const api::CheckKernelRequest& request = {}) {
   const auto reply = client.call(request);
   if (!reply && reply.error().code() != ErrorCode::kUnsupported)
     return std::unexpected(reply.error());
-  if (!reply || reply->failure().empty()) return kDone;
+  if (!reply) return kDone;
+  for (const std::string& note : reply->notes())
+    c.environment.err(fmt::format("warning: {}\n", printable(note)));
+  if (reply->failure().empty()) return kDone;
   return fail(ErrorCode::kUnavailable, reply->failure(), ErrorSource::kConfig);
 }
 
@@ -110,7 +113,7 @@ Outcome wait_for_restart(Context& c, const api::CommitConfigReply& committed,
                                           "messages meanwhile\n",
                                           took));
       again.set_timeout(kCommitTakes);
-      return check_kernel(again, kernel);
+      return check_kernel(c, again, kernel);
     }
     c.environment.sleep(kPause);
   }
@@ -205,7 +208,7 @@ Outcome report_no_change(Context& c, const ThisRouter& router) {
   report.reply.set_file(router.is_running ? router.file : History(router.file).target());
   if (router.is_running) {
     allow_slow_answers(c);
-    if (auto checked = check_kernel(c.client); !checked) return checked;
+    if (auto checked = check_kernel(c, c.client); !checked) return checked;
     auto state = c.client.call(api::ConfigStateRequest{});
     if (!state) return std::unexpected(state.error());
     report.reply.mutable_differences()->Swap(state->mutable_waiting());

@@ -68,6 +68,7 @@ TEST_F(Edits, ARepetitionFailsOnlyWithoutTheOption) {
 
 TEST_F(Edits, AnItemThatDiffersIsStillAnError) {
   expect_error({"add", "tenants.a", "rate=3M", "--idempotent"}, "rate differs");
+  expect_error({"add", "tenants.a", "rate=3M"}, "rate differs; `sluice config set");
   expect_error({"add", "tenants.a", "seal=offered", "--idempotent"}, "seal differs");
   expect_error({"add", "rules.r3", "tenant=1", "--first"}, "another position");
   expect_error({"add", "rules.r3", "tenant=2", "--first", "--idempotent"}, "tenant differs");
