@@ -63,8 +63,10 @@ check "an agent that left meanwhile is unknown" wait_for is_unknown
 # ---- A router is killed and comes back.
 listen_at h3 tom 10.77.3.1 t
 send_at h1 ann 10.77.1.1 r tom --count 5 --wait-notices 0.2
-kill9 t-cp
 kill9 t-dp
+blames_own_dataplane() { [[ $(ask_of t cluster check) == *"own dataplane is not working"* ]]; }
+check "the cluster check names a router's own dead dataplane" wait_for blames_own_dataplane
+kill9 t-cp
 refused_now() {
   send_at h1 ann 10.77.1.1 r tom --count 1 --wait-notices 0.3
   [ "$(report ann '.notices | length')" -gt 0 ]

@@ -225,6 +225,11 @@ grpc::Status ClusterService::Check(grpc::ServerContext*, const api::CheckCluster
     fill_router(status, *reply->add_routers());
   for (const auto& finding : view->findings)
     reply->add_findings(finding);
+  if (!control_.run([this] { return subsystems_.link.info().is_live(); })) {
+    reply->add_notes(
+        "this router's own dataplane is not working, so healthy routers may seem to be silent; "
+        "run `sluice status` first");
+  }
   reply->mutable_notes()->Add(view->notes.begin(), view->notes.end());
   return grpc::Status::OK;
 }
