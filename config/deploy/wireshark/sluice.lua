@@ -208,7 +208,7 @@ local messages = {
     {"fields", "bytes"}, {"lease_ms", "number"}, {"recall", "wide"}, {"stalled", "bool"}},
   Member = {{"id", "ids"}, {"name", "string"}, {"tenant", "number"}, {"available", "bool"},
     {"capabilities", "string"}},
-  CallReport = {{"rows", "CallRow"}, {"delay_ms", "number"}},
+  CallReport = {{"rows", "CallRow"}, {"delay_ms", "number"}, {"knows_parents", "bool"}},
   CallRow = {{"kind", "number"}, {"target", "number"}, {"name", "string"}, {"tool", "string"}, {"calls", "number"},
     {"failed", "bytes"}, {"waited", "bytes"}, {"waited_sum_us", "long"}, {"taken", "bytes"}, {"taken_sum_us", "long"},
     {"members", "bytes"}, {"calls_at_other_members", "number"}, {"last_error", "CallError"},
