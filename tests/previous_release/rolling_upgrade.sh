@@ -42,6 +42,7 @@ install_release "$build"
 for n in 1 2 3; do
   operate restart_controlplane "r$n"
   [ "$n" = 3 ] || operate restart_gateway "g$n"
+  [ "$n" != 2 ] || record no_old_gateways
   [ "$n" != 1 ] || operate restart_jobs jobs
   operate replace_dataplane "r$n"
 done
@@ -52,6 +53,7 @@ install_release "$previous/build"
 for n in 3 2 1; do
   operate replace_dataplane "r$n"
   [ "$n" != 1 ] || operate restart_jobs jobs
+  [ "$n" != 2 ] || record old_gateways
   [ "$n" = 3 ] || operate restart_gateway "g$n"
   operate restart_controlplane "r$n"
 done

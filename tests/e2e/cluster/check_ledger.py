@@ -75,7 +75,8 @@ def broadcast_violations(ledger, message):
 
 
 def may_handle(ledger, message, process):
-    if ledger.has_old_gateways and process.is_client and process is message.sender and message.to.startswith("@"):
+    if process.is_client and process is message.sender and message.to.startswith("@") and \
+            any(begin <= message.began <= end for begin, end in ledger.old_gateway_spans):
         return True
     if message.is_record and not process.id:  # It was killed before it could record its topics.
         return True

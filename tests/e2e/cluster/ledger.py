@@ -110,7 +110,7 @@ class Ledger:
         self.processes, self.messages, self.faults = {}, {}, []
         self.flushes = []  # The records of each flush.
         self.overflows = []
-        self.has_old_gateways = False  # Those of 0.6.0 let a moving client receive its own messages.
+        self.old_gateway_spans = []  # A gateway of 0.6.0 lets a moving client receive its own messages.
         self.probes, self.reports = [], []  # Their rows.
         self._queued = collections.defaultdict(list)
         for row in rows:
@@ -132,7 +132,9 @@ class Ledger:
             case "subscribed":
                 process.subscribed, process.id, process.topics = time, row["id"], row["topics"]
             case "old_gateways":
-                self.has_old_gateways = True
+                self.old_gateway_spans.append([time, math.inf])
+            case "no_old_gateways":
+                self.old_gateway_spans[-1][1] = time
             case "draining":
                 process.draining = time
             case "killed":

@@ -251,6 +251,14 @@ class Receivers(LedgerTest):
         self.call("request", "@turn", [SENDER])
         self.expect(WRONG_AGENT)
 
+    def test_that_excuse_ends_with_the_last_old_gateway(self):
+        self.add("old_gateways", CLIENT)
+        self.add("no_old_gateways", CLIENT)
+        self.now += 1
+        self.handle(call := self.begin("request", "@turn", sender=CLIENT), [CLIENT])
+        self.add("succeeded", CLIENT, call=call)
+        self.expect(WRONG_AGENT)
+
     def test_a_broadcast_has_the_reply_of_each_healthy_replica(self):
         for _ in range(2):
             call = self.begin("broadcast", "*turn", BOTH)
