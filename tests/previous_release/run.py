@@ -51,7 +51,7 @@ class Scenario:
 def scenarios_of(commit: str) -> list[Scenario]:
     """Returns the rows of the suite e2e in that commit, the longest first."""
     table = mixed_tree.output_of("git", "show", f"{commit}:tests/e2e/meson.build").decode()
-    rows = table.partition("'e2e': [\n")[2].partition("\n  ],")[0].replace("\n     ", " ").splitlines()
+    rows = re.sub(r"\n {5,}", " ", table.partition("'e2e': [\n")[2].partition("\n  ],")[0]).splitlines()
     scenarios = []
     for row in rows:
         match = re.fullmatch(r" *\['(.+?)', \[(.*)\], (\d+)(, '.*')?\],", row)
