@@ -10,6 +10,7 @@
 #include "controlplane/api/services/convert.hpp"
 #include "controlplane/cluster/membership/membership.hpp"
 #include "controlplane/cluster/replication/cluster_parts.hpp"
+#include "controlplane/routing/link/link.hpp"
 #include "sluice/base/clock.hpp"
 
 namespace sluice::controlplane {
