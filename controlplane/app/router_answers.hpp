@@ -31,6 +31,7 @@ class RouterAnswers final : public replication::LocalAnswers {
   explicit RouterAnswers(const Parts& parts) : parts_(parts) {}
 
   bool is_available(std::uint32_t slot) override { return parts_.forwarding.is_available(slot); }
+  bool is_cut_off(std::uint32_t slot) override { return parts_.forwarding.is_cut_off(slot); }
   SelectedAgents select(const SoughtSelectors& sought) override {
     return parts_.selectors.messages().select_for_router(sought);
   }

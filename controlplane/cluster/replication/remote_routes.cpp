@@ -206,7 +206,15 @@ std::uint32_t RemoteRoutes::router_at(const IpAddress& address) const {
   return at == by_address_.end() ? kNoIndex : at->second;
 }
 
-bool RemoteRoutes::delivers(std::uint32_t origin) const {
+bool RemoteRoutes::is_cut_off(std::uint32_t origin) const {
+  const auto may_deliver = [this](const Way& way) {
+    const Hop& hop = next_hops_.at(way.hop);
+    return hop.is_undecided() || (is_allowed(hop) && (hop.is_up() || hop.is_resolving()));
+  };
+  return origin >= routers_.size() || std::ranges::none_of(routers_[origin].ways, may_deliver);
+}
+
+bool RemoteRoutes::is_flawless(std::uint32_t origin) const {
   if (origin >= routers_.size() || routers_[origin].ways.empty()) return false;
   const Router& router = routers_[origin];
   const Hop& hop = next_hops_.at(router.ways[router.current].hop);
@@ -216,7 +224,7 @@ bool RemoteRoutes::delivers(std::uint32_t origin) const {
 }
 
 std::string RemoteRoutes::obstacle(std::uint32_t origin) const {
-  if (delivers(origin)) {
+  if (is_flawless(origin)) {
     const Way& used = routers_[origin].ways[routers_[origin].current];
     if (!used.flows || next_hops_.at(used.hop).flow_test != link::FlowTest::kBlocked) return "";
     return fmt::format("messages to {} are lost; allow UDP from source ports {} to {}",

@@ -62,6 +62,9 @@ class RemoteRoutes final : public ClaimObserver, public controlplane::RegistryOb
   bool reaches(std::uint32_t origin) const {
     return origin < routers_.size() && has_link(routers_[origin]);
   }
+  // Whether every path to the router is known to be missing or down. A path that the kernel is
+  // still looking up or resolving may deliver messages.
+  bool is_cut_off(std::uint32_t origin) const;
   // Whether the flow ports have failed their test on a link that works without them.
   bool blocks_flow_ports(std::uint32_t origin) const;
   // Sets the callback that is called when is_silent() has changed.
@@ -95,8 +98,7 @@ class RemoteRoutes final : public ClaimObserver, public controlplane::RegistryOb
   };
   Path path_to(std::uint32_t origin) const;
   std::uint32_t router_at(const IpAddress& address) const;  // its origin, or kNoIndex
-  bool delivers(std::uint32_t origin) const;  // whether messages reach this router now
-  // Returns why they do not; empty if they do.
+  // Returns what is wrong with the paths to this router; empty if nothing is.
   std::string obstacle(std::uint32_t origin) const;
 
  private:
@@ -139,7 +141,8 @@ class RemoteRoutes final : public ClaimObserver, public controlplane::RegistryOb
   void settle(std::uint32_t origin);
   void back_up(const Router& router);
   bool is_reached(std::uint32_t claim);
-  bool has_link(const Router& router) const;  // whether a path to it is up
+  bool is_flawless(std::uint32_t origin) const;  // whether its path is up, and no link is silent
+  bool has_link(const Router& router) const;     // whether a path to it is up
   bool has_only_silent_links(const Router& router) const;
   std::size_t best_way(const Router& router) const;
   Target target_of(const Router& router) const;

@@ -170,13 +170,15 @@ std::vector<KnownRouter> Replication::known_routers(std::uint32_t number) const 
     const bool has_failed =
         !peer.router.up && !peer.router.left && !peer.removed && !peer.said_farewell;
     const bool is_known = peer.number != kNoIndex;
+    const bool is_cut_off = routes_->is_cut_off(peer.number);
     return {.id = id,
             .name = peer.router.name,
             .number = peer.number,
             .connected = peer.connected,
             .should_be = peer.router.up && peer.router.streams.port != 0,
             .is_old = peer.router.up && peer.router.streams.port == 0,
-            .is_reached = is_known && routes_->delivers(peer.number),
+            .is_reached = !is_cut_off && routes_->reaches(peer.number),
+            .is_cut_off = is_cut_off,
             .agents = is_known ? claims_.size_of(peer.number) : 0,
             .has_failed = has_failed,
             .has_departed = !peer.connected && now_ns >= peer.forget_ns,

@@ -21,7 +21,7 @@ LinkedSelectors::LinkedSelectors(asio::io_context& io, Registry& registry, const
           [&index] { return index.snapshot(); },
           [&io](std::function<void()> work) { asio::post(io, std::move(work)); }),
       messages_(selectors_, registry.agents(),
-                [&forwarding](std::uint32_t slot) { return forwarding.is_available(slot); }) {
+                [&forwarding](std::uint32_t slot) { return !forwarding.is_cut_off(slot); }) {
   messages_.set_read(
       [&index](std::uint16_t tenant,
                const SelectorKey& set) -> decltype(index.members(kSelectorsTable, tenant, set)) {

@@ -19,7 +19,7 @@ namespace sluice::controlplane {
 
 class SelectorMessages final : public SelectorRequests {
  public:
-  // `is_available`: whether an agent can be reached now.
+  // `is_available`: false if an agent is known to be unreachable. Publishers then drop its records.
   SelectorMessages(Selectors& selectors, const AgentTable& agents,
                    std::function<bool(std::uint32_t slot)> is_available)
       : selectors_(selectors), agents_(agents), is_available_(std::move(is_available)) {}

@@ -45,6 +45,7 @@ bool collect(const Found& answer, const KnownRouter& router, const SoughtSelecto
   }
   for (const Found::Agent& agent : answer.agents()) {
     found.agents.push_back(agent_of(agent, router));
+    found.agents.back().available = agent.available() && !router.is_cut_off;
     found.matches.push_back({agent.selectors(), agent.group()});
   }
   if (answer.partial()) found.silent.push_back(router.name);
@@ -84,6 +85,11 @@ void Finder::find_selectors(const SoughtSelectors& wanted,
   const auto finish = [this, routers = std::move(routers), found = std::move(found),
                        sought = std::move(sought),
                        done = std::move(done)](const Questions::Answers& answers) mutable {
+    // A router that had only just connected has announced its addresses in the meantime.
+    for (const KnownRouter& now : parts_.routers(kNoIndex)) {
+      const auto asked_router = std::ranges::find(routers, now.id, &KnownRouter::id);
+      if (asked_router != routers.end()) asked_router->is_cut_off = now.is_cut_off;
+    }
     std::vector<Id> missing;
     for (const KnownRouter& router : routers) {
       const auto answer =

@@ -291,7 +291,9 @@ void Finder::add_agent(const Find& question, std::uint32_t slot, Found& answer) 
   told.set_kind(static_cast<std::uint32_t>(
       agent.kind == AgentKind::kStatic ? ClaimKind::kConfigured : ClaimKind::kRegistered));
   told.set_since_s(agent.added_s);
-  told.set_available(parts_.answers.is_available(slot));
+  // Publishers drop the records for an unavailable subscriber, so an unknown path must count.
+  told.set_available(question.has_selectors() ? !parts_.answers.is_cut_off(slot)
+                                              : parts_.answers.is_available(slot));
   for (auto& name : parts_.registry.agents().capabilities().names_of(agent.capabilities))
     told.add_capabilities(std::move(name));
 }

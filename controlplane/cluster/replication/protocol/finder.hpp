@@ -28,6 +28,7 @@ struct KnownRouter {
   bool should_be = false;   // it is up and exchanges agents, so it should be connected
   bool is_old = false;      // it is up, but does not exchange agents
   bool is_reached = false;  // messages for its agents can be sent to it
+  bool is_cut_off = false;  // Every path to it is known to be missing or down.
   std::size_t agents = 0;
   bool has_failed = false;       // It is down, but has neither left nor been removed.
   bool has_departed = false;     // It has left for good, was removed, or has expired.
@@ -80,6 +81,8 @@ class LocalAnswers {
   virtual ~LocalAnswers() = default;
   // Returns whether an agent of this router can be reached.
   virtual bool is_available(std::uint32_t slot) = 0;
+  // Returns whether the path to an agent of this router is known to be missing or down.
+  virtual bool is_cut_off(std::uint32_t slot) = 0;
   // Returns the agents of this router that have one of the selectors.
   virtual controlplane::SelectedAgents select(const controlplane::SoughtSelectors& sought) = 0;
   // Handles the Finder::recall() of another router.

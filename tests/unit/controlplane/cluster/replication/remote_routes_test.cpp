@@ -100,6 +100,27 @@ TEST_F(RemoteRoutesTest, UseTheFirstWayThatIsUp) {
   EXPECT_TRUE(next_hops_.watched.empty());
 }
 
+TEST_F(RemoteRoutesTest, ARouterIsCutOffOnlyIfEveryPathIsKnownToFail) {
+  EXPECT_FALSE(routes_.is_cut_off(router_)) << "the kernel has not answered yet";
+  answer("10.0.9.1", NextHop::State::kResolving, 1);
+  EXPECT_FALSE(routes_.is_cut_off(router_));
+  answer("10.0.9.1", NextHop::State::kFailed, 1);
+  EXPECT_TRUE(routes_.is_cut_off(router_));
+  answer("10.0.9.1", NextHop::State::kNoRoute);
+  EXPECT_TRUE(routes_.is_cut_off(router_));
+  answer("10.0.9.1", NextHop::State::kUp, 2);
+  EXPECT_TRUE(routes_.is_cut_off(router_)) << "this port does not lead to routers";
+
+  routes_.set_ways(router_, {*parse_endpoint("10.0.9.1:7600"), *parse_endpoint("10.0.8.1:7600")});
+  for (const char* address : {"10.0.9.1", "10.0.8.1"})
+    answer(address, NextHop::State::kUp, 1);
+  ASSERT_TRUE(hops_.set_silent(ip("10.0.9.1"), 1, true));
+  EXPECT_FALSE(routes_.is_cut_off(router_)) << "the dataplane uses the second link";
+  ASSERT_TRUE(hops_.set_silent(ip("10.0.8.1"), 1, true));
+  EXPECT_TRUE(routes_.is_cut_off(router_));
+  EXPECT_TRUE(routes_.is_cut_off(kNoIndex));
+}
+
 // Messages must not be lost while the kernel looks for the path to the agent's new address.
 TEST_F(RemoteRoutesTest, LeadToTheLastRouterUntilTheAgentCanBeReachedHere) {
   routes_.set_own(forwarding_);

@@ -1,5 +1,5 @@
-// Gives a Finder the answers that a test has chosen, and empty answers otherwise. All agents are
-// available. Use it from one thread only.
+// Gives a Finder the answers that a test has chosen, and empty answers otherwise. All agents have
+// the same path. Use it from one thread only.
 #pragma once
 
 #include <cstdint>
@@ -11,7 +11,10 @@
 namespace sluice::replication {
 
 struct ScriptedAnswers final : LocalAnswers {
-  bool is_available(std::uint32_t /*slot*/) override { return true; }
+  enum class Path : std::uint8_t { kUp, kUnknown, kDown };
+
+  bool is_available(std::uint32_t /*slot*/) override { return path == Path::kUp; }
+  bool is_cut_off(std::uint32_t /*slot*/) override { return path == Path::kDown; }
   controlplane::SelectedAgents select(const controlplane::SoughtSelectors& sought) override {
     return on_select ? on_select(sought) : controlplane::SelectedAgents();
   }
@@ -26,6 +29,7 @@ struct ScriptedAnswers final : LocalAnswers {
     return on_calls ? on_calls(question) : std::string();
   }
 
+  Path path = Path::kUp;
   std::function<controlplane::SelectedAgents(const controlplane::SoughtSelectors&)> on_select;
   std::function<OwnTraces(const Id&, std::uint32_t)> on_traces;
   std::function<std::string(const std::string&)> on_calls;

@@ -15,6 +15,7 @@ namespace {
 using controlplane::AgentKind;
 using controlplane::FoundAgents;
 using controlplane::Sought;
+using Path = ScriptedAnswers::Path;
 
 constexpr std::uint32_t kOther = 0;   // number of the other router at this one
 constexpr std::uint32_t kSilent = 1;  // a third router, which never answers
@@ -53,7 +54,8 @@ class FinderTest : public ::testing::Test {
                          .number = number,
                          .connected = true,
                          .should_be = true,
-                         .is_reached = true,
+                         .is_reached = path_ == Path::kUp,
+                         .is_cut_off = path_ == Path::kDown,
                          .agents = claims_.size_of(number)};
     };
     if (only != kNoIndex) return {router(only == kOther ? "other" : "silent", only)};
@@ -64,6 +66,7 @@ class FinderTest : public ::testing::Test {
   controlplane::Registry none_{kKey};
   ClaimTable claims_{kKey, 1000};
   ScriptedAnswers answers_;
+  Path path_ = Path::kUp;    // to the other router
   bool knows_calls_ = true;  // If this is false, the other router ignores such questions.
   Finder ours_{{.registry = none_,
                 .claims = claims_,
@@ -204,6 +207,42 @@ TEST_F(FinderTest, AStandInWithASelectorIsListedAsItsAgent) {
   ours_.tick(UINT64_MAX);
   ASSERT_EQ(found.agents.size(), 1U);
   EXPECT_EQ(found.agents[0].id, id_of_name("a/b/c/1"));
+}
+
+// Paths are unknown for a moment after a control plane has started, but the dataplane forwards.
+TEST_F(FinderTest, ASubscriberIsUnavailableOnlyIfAPathIsKnownToBeDown) {
+  add("a/b/c/1", 1, {});
+  Path path_later = Path::kUp;
+  answers_.on_select = [&](const controlplane::SoughtSelectors& /*sought*/) {
+    path_ = path_later;
+    controlplane::SelectedAgents selected;
+    selected.agents.push_back(0);
+    return selected;
+  };
+  const auto is_available = [&](Path when_asked, Path when_answered, Path from_there) {
+    path_ = when_asked;
+    path_later = when_answered;
+    answers_.path = from_there;
+    controlplane::FoundSelectors found;
+    ours_.find_selectors({.selectors = {id_of_name("a=1")}, .tenants = {1}, .most = 2},
+                         [&](auto answer) { found = std::move(answer); });
+    ours_.tick(UINT64_MAX);
+    return found.agents.at(0).available;
+  };
+  EXPECT_TRUE(is_available(Path::kUnknown, Path::kUnknown, Path::kUp));
+  EXPECT_TRUE(is_available(Path::kUp, Path::kUp, Path::kUnknown));
+  EXPECT_TRUE(is_available(Path::kDown, Path::kUnknown, Path::kUp));
+  EXPECT_FALSE(is_available(Path::kUp, Path::kDown, Path::kUp));
+  EXPECT_FALSE(is_available(Path::kUp, Path::kUp, Path::kDown));
+}
+
+TEST_F(FinderTest, AnAgentIsShownAsAvailableOnlyIfItsPathsAreUp) {
+  add("a/b/c/1", 1, {});
+  path_ = Path::kUnknown;
+  EXPECT_FALSE(find({.id = id_of_name("a/b/c/1")}).agents.at(0).available);
+  path_ = Path::kUp;
+  answers_.path = Path::kUnknown;
+  EXPECT_FALSE(find({.id = id_of_name("a/b/c/1")}).agents.at(0).available);
 }
 
 TEST_F(FinderTest, RecordsOfAMessageComeFromAllRouters) {
