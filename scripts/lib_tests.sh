@@ -98,7 +98,7 @@ run_tests() {
   done
   [ "${#tests[@]}" -gt 0 ] || return 0
   read -ra each <<<"$suite"
-  case $suite in unit* | golden* | simulation | fuzz-smoke | integration) parallel=$((2 * jobs)) ;; esac
+  case $suite in unit* | golden* | simulation | fuzz-smoke | integration*) parallel=$((2 * jobs)) ;; esac
   # meson reads <test>.xml after each gtest program; an old one would be counted for a program that crashed.
   # Its own reports get the name of the wrapper, too.
   rm -f "$dir"/*.xml "$dir/meson-logs/$log_name-timed".*

@@ -22,7 +22,7 @@ test('pipeline_rules', pipeline_rules_test, protocol: 'gtest', suite: 'golden', 
 # Damaged messages of all kinds, while tables and rules change.
 hostile_run = executable('hostile_run', 'hostile_rules.cpp', 'hostile_run.cpp',
   dependencies: [rules_compiler_dep, world_dep, fmt_dep], override_options: grouped + seldom_run)
-test('hostile_run', hostile_run, suite: 'golden', timeout: 120)
+test('hostile_run', hostile_run, suite: ['golden', 'slow'], timeout: 120)
 
 decide_test = executable('decide_test', 'decide_test.cpp', dependencies: [apply_dep, world_dep],
   override_options: seldom_run)
@@ -31,7 +31,7 @@ test('decide', decide_test, protocol: 'gtest', suite: 'unit', timeout: 120)
 # A worker's reception under overload, behind a simulated NIC in virtual time.
 overload_test = executable('overload_test', 'bounded_nic.cpp', 'overload_test.cpp',
   dependencies: [worker_dep, world_dep], override_options: grouped + message_path + seldom_run)
-test('overload', overload_test, protocol: 'gtest', suite: 'simulation', timeout: 120)
+test('overload', overload_test, protocol: 'gtest', suite: ['simulation', 'slow'], timeout: 120)
 
 # Whole workers in their own threads, over the same ports. Not under the thread sanitizer, which does not support the
 # fences that order rte_ring's plain loads and stores.

@@ -13,6 +13,6 @@ test('config', executable('config_test',
 subdir('process')
 subdir('deploy')
 if get_option('b_sanitize') == 'none'  # none of the product's programs takes part
-  test('wireshark', find_program('/usr/bin/python3'), suite: 'unit', timeout: 120,
+  test('wireshark', find_program('/usr/bin/python3'), suite: ['unit', 'slow'], timeout: 120,
     args: [files('deploy/wireshark_test.py'), meson.project_source_root(), find_program('tshark').full_path()])
 endif

@@ -5,7 +5,8 @@ if get_option('b_sanitize') == 'none'  # Python itself is not instrumented
     'mcp_life': 'mcp_life_test.py', 'mcp_http': 'mcp_http_test.py', 'bridge_callers': 'callers_test.py',
     'mcp_sessions': 'mcp_sessions_test.py'}
     test(name, bridge_python, args: [files(file), meson.project_source_root(), meson.project_build_root()],
-      depends: [agent_shared, toy_router], suite: 'unit', timeout: 180)
+      depends: [agent_shared, toy_router], timeout: 180,
+      suite: name in ['a2a_stop', 'a2a_servers'] ? ['unit', 'slow'] : ['unit'])
   endforeach
   test('mcp_list', bridge_python, args: ['-B', files('mcp_list_test.py'), meson.project_source_root()], suite: 'unit')
 endif

@@ -66,10 +66,10 @@ if get_option('b_sanitize') == 'none'  # Python itself is not instrumented
     args: ['-B', files('python_application_test.py'), meson.project_source_root(), meson.project_build_root()],
     depends: [agent_shared, toy_router], suite: 'unit', timeout: 180)
   test('agent_wheel', find_program('wheel.sh'), args: [meson.project_source_root(), python_wheel, toy_router],
-    suite: 'unit', timeout: 60)
+    suite: ['unit', 'slow'], timeout: 60)
   if agents_run_anywhere and host_machine.cpu_family() == 'x86_64'
     test('agent_baseline', find_program('baseline.sh'), args: agent_shared, suite: 'unit', timeout: 60)
-    test('agent_old_cpu', find_program('wheel.sh'), suite: 'unit', timeout: 180,
+    test('agent_old_cpu', find_program('wheel.sh'), suite: ['unit', 'slow'], timeout: 180,
       args: [meson.project_source_root(), python_wheel, toy_router, python.full_path(),
              'qemu-x86_64', '-cpu', 'qemu64'])
   endif
@@ -83,7 +83,7 @@ if not get_option('agent-only') and get_option('b_sanitize') == 'none'
   test('agent_python_rules', python, args: ['-B', files('python_rules_test.py'), meson.project_source_root()],
     suite: 'unit', timeout: 120)
   foreach language : ['python', 'typescript']
-    test('agent_' + language + '_moves', python, suite: 'unit', timeout: 600,
+    test('agent_' + language + '_moves', python, suite: ['unit', 'slow'], timeout: 600,
       args: ['-B', files('moves_test.py'), meson.project_source_root(), language])
   endforeach
   test('agent_python_testing', python, args: ['-B', files('python_testing_test.py'), meson.project_source_root()],
