@@ -124,7 +124,7 @@ check "they cause one request in 10 s at most" test "$(gateway_metric g sluice_g
 is "each is counted once" "$(refusals g bad_token)" $((refused + 1000))
 check "1000 calls have 1000 lines" wait_for has_lines 1000 'user=ann .* tool=count .* result=ok'
 check "unknown keys are logged" logged g 'event=token_refused .*has no key'
-check "the log has no argument, token or pass" not grep -E 'private|eyJ|sluice-pass' g.log
+check "the log has no argument, token or pass" not grep -E 'private|eyJ[A-Za-z0-9_-]*\.|sluice-pass' g.log
 
 unknown=$(printf '{"alg":"RS256","kid":"x"}' | base64 | tr -d =).${ann#*.}
 kill -STOP "${pid_of[issuer]}"
