@@ -431,10 +431,14 @@ void InBand::complete_selectors(const link::SlotHeader& header, const Outcome& o
   };
   if (asked.record.lease())
     selectors_.lease(asked.request.envelope.source, asked.record, tenants, send);
-  selectors_.select(asked.record, tenants, [this, send](const agent::ResolveReply& reply) {
+  const auto finish = [this, send](const agent::ResolveReply& reply) {
     ++counters_.accepted;
     send(reply);
-  });
+  };
+  if (!selectors_.select(asked.record, tenants, finish) || !asked.record.overdue()) return;
+  agent::ResolveReply pending;
+  pending.mutable_selected()->set_pending(true);
+  send(pending);
 }
 
 std::vector<std::uint8_t> InBand::reply_to(const Request& request, MessageType type,

@@ -35,8 +35,8 @@ class SelectorRequests {
                      const std::function<void(const agent::ResolveReply&)>& send) = 0;
   virtual void release(const Id& publisher, std::uint64_t recall) = 0;
   // Looks for agents of these tenants, the first of which asks, also at other routers. Calls `done`
-  // within a second.
-  virtual void select(const agent::RecordQuery& record, std::vector<std::uint16_t> tenants,
+  // once. Returns whether the answer depends on other routers.
+  virtual bool select(const agent::RecordQuery& record, std::vector<std::uint16_t> tenants,
                       std::function<void(const agent::ResolveReply&)> done) = 0;
 };
 

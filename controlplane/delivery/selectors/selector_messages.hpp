@@ -54,7 +54,7 @@ class SelectorMessages final : public SelectorRequests {
   void release(const Id& publisher, std::uint64_t recall) override {
     selectors_.leases().release(publisher, recall);
   }
-  void select(const agent::RecordQuery& record, std::vector<std::uint16_t> tenants,
+  bool select(const agent::RecordQuery& record, std::vector<std::uint16_t> tenants,
               std::function<void(const agent::ResolveReply&)> done) override;
 
  private:

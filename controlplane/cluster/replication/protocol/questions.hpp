@@ -40,8 +40,8 @@ class Questions {
   void set_round_trip(std::uint32_t router, std::uint64_t ns, std::uint64_t queueing_ns = 0) {
     routers_[router].set_round_trip(ns, queueing_ns);
   }
-  // A publisher reports its own router as silent after a second and four of the round trips that it
-  // knows. A question for a lease therefore ends before that, even if a link has become slower.
+  // A publisher of release 0.6.0 or earlier reports its own router as silent after a second and
+  // four of the round trips that it knows. A question for a lease therefore ends before that.
   void set_announced_round_trip(std::uint64_t ns) { lease_limit_ns_ = (900 * kNsPerMs) + (4 * ns); }
   // Call this for a new connection, on which no earlier question will be answered.
   void reset(std::uint32_t router) { routers_.erase(router); }

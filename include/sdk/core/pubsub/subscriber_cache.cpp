@@ -222,7 +222,7 @@ void SubscriberCache::ask(std::uint64_t now_ns) {
 
 std::uint64_t SubscriberCache::silence_ns(std::uint64_t now_ns) const noexcept {
   if (lookups_.empty()) return 0;
-  return now_ns - std::min(now_ns, std::max(asking_since_ns_, selectors_.answered_ns()));
+  return now_ns - std::min(now_ns, std::max(asking_since_ns_, selectors_.heard_ns()));
 }
 
 bool SubscriberCache::handle_answers(std::uint64_t now_ns) {

@@ -51,7 +51,7 @@ class SubscriberCache {
   bool handle_answers(std::uint64_t now_ns);
   // Why the latest lookup has failed.
   const std::optional<Error>& error() const noexcept { return error_; }
-  // For how long lookups have been without any answer.
+  // For how long the router has not responded to the open lookups.
   std::uint64_t silence_ns(std::uint64_t now_ns) const noexcept;
   // When a lookup last ended without a stalled router.
   std::uint64_t progress_ns() const noexcept { return progress_ns_; }

@@ -48,7 +48,7 @@ bool read_selectors(std::string_view text, agent::SelectorReport& report) {
 }
 
 bool read_selected(std::string_view text, ResolveReply& reply) {
-  enum : std::uint8_t { kAgents = 1, kUnreachable = 2, kNext = 3, kSilent = 4 };
+  enum : std::uint8_t { kAgents = 1, kUnreachable = 2, kNext = 3, kSilent = 4, kPending = 10 };
   enum : std::uint8_t { kMatches = 5, kFields = 6, kLease = 7, kRecall = 8, kStalled = 9 };
   agent::RecordPage& page = reply.selected;
   return each_field(text, [&](const ProtobufField& field) {
@@ -61,6 +61,7 @@ bool read_selected(std::string_view text, ResolveReply& reply) {
     if (field.number == kLease) reply.lease_ms = std::min<std::uint64_t>(field.value, 60'000);
     if (field.number == kRecall) reply.recall = field.value;
     if (field.number == kStalled) reply.stalled = field.value != 0;
+    if (field.number == kPending) reply.pending = field.value != 0;
   });
 }
 

@@ -62,6 +62,7 @@ struct ResolveReply : RouterReply {
   std::uint64_t lease_ms = 0;  // How long the publisher may cache this page.
   std::uint64_t recall = 0;    // If this is not 0, all leases end, and the agent must confirm it.
   bool stalled = false;        // A router has only just fallen silent, so a retry may succeed.
+  bool pending = false;        // This is no page: the router waits for other routers.
   std::string_view trust;      // A serialised Trust message, which `trust_mac` authenticates.
   std::string_view trust_mac;
   bool lists_draining = false;  // One of the agents in the reply is being drained.

@@ -24,11 +24,12 @@ std::string fields_of(const agent::SelectorPart& part, bool has_more) {
   return ProtobufWriter().bytes(kSelectorsField, change.take()).take();
 }
 
-std::string fields_of(const agent::RecordQuestion& question, bool wants_lease) {
+std::string fields_of(const agent::RecordQuestion& question, bool wants_lease, bool is_overdue) {
   const auto query = ProtobufWriter()
                          .bytes(1, question.selectors)
                          .bytes(2, question.after)
                          .number(3, wants_lease ? 1 : 0)
+                         .number(5, is_overdue ? 1 : 0)
                          .take();
   return ProtobufWriter().bytes(kSelectorsField, query).take();
 }
@@ -165,7 +166,7 @@ void Selectors::change_router(const agent::SelectorSync* copy) {
   for (Search& search : searches_) {
     search.pages.restart();
     search.leased = {};
-    search.request.reset();
+    search.sequence.reset();
     search.due_ns = 0;
   }
   due_ns_ = 0;
@@ -287,13 +288,13 @@ std::optional<Selectors::Request> Selectors::next_question(std::uint32_t& sequen
   for (Search& search : searches_) {
     const auto question = now_ns < search.due_ns ? std::nullopt : search.pages.next();
     if (!question) continue;
-    if (!search.request)
-      search.request = {false, fields_of(*question, search.wants_lease), ++sequence};
     // Repeating all searches at a fixed rate would keep a slow control plane overloaded.
     const bool backs_off = &search != &searches_.front() && !search.refusal;
+    const bool is_overdue = search.sequence && !backs_off;
+    if (!search.sequence) search.sequence = ++sequence;
     const std::uint64_t waited_ns = backs_off ? now_ns - std::min(now_ns, search.progress_ns) : 0;
     search.due_ns = now_ns + std::min(kRepeatNs + (2 * waited_ns), kNsPerSecond);
-    return search.request;
+    return Request{false, fields_of(*question, search.wants_lease, is_overdue), *search.sequence};
   }
   return std::nullopt;
 }
@@ -305,10 +306,12 @@ bool Selectors::take(const ResolveReply& reply, std::uint32_t sequence, std::uin
     due_ns_ = 0;
     return true;
   }
-  const auto search = std::ranges::find_if(searches_, [&](const Search& one) {
-    return one.request && one.request->sequence == sequence;
-  });
+  const auto search = std::ranges::find(searches_, std::optional(sequence), &Search::sequence);
   if (search == searches_.end()) return false;
+  if (reply.pending) {
+    pending_ns_ = now_ns;
+    return true;
+  }
   if (!reply.is_ok() && reply.error().retryable()) {
     search->refusal = reply.error();
     return true;
@@ -317,7 +320,7 @@ bool Selectors::take(const ResolveReply& reply, std::uint32_t sequence, std::uin
   add_page(reply, search->pages.position(), search->leased);
   if (reply.is_ok()) search->pages.take(reply.selected);
   if (reply.is_ok() && search->pages.next()) {
-    search->request.reset();
+    search->sequence.reset();
     search->progress_ns = search->due_ns = due_ns_ = now_ns;
     return true;
   }

@@ -54,6 +54,8 @@ class Selectors {
   std::uint64_t recalls() const noexcept { return recalls_; }
   // Returns when the router last answered a search.
   std::uint64_t answered_ns() const noexcept { return answered_ns_; }
+  // Returns when the router last answered a search, or reported that it waits for other routers.
+  std::uint64_t heard_ns() const noexcept { return std::max(answered_ns_, pending_ns_); }
   // Removes all selectors of an agent that closes, so that publishers stop sending to it.
   void withdraw_all();
   // Returns whether the router lets a stand-in (a temporary agent during a move between gateways)
@@ -136,7 +138,7 @@ class Selectors {
     agent::RecordSearch pages;
     bool wants_lease = false;
     Leased leased = {};
-    std::optional<Request> request = {};
+    std::optional<std::uint32_t> sequence = {};  // The request for the current page has this.
     std::uint64_t due_ns = 0;
   };
 
@@ -177,6 +179,7 @@ class Selectors {
   std::vector<std::uint64_t> to_release_;  // The recalls that the agent must still confirm.
   std::uint64_t recalls_ = 0;
   std::uint64_t answered_ns_ = 0;
+  std::uint64_t pending_ns_ = 0;
   std::size_t pass_bytes_ = 0;
   std::uint64_t due_ns_ = UINT64_MAX;
 };

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "sluice/base/protobuf.hpp"
 #include "tests/unit/include/sdk/world.hpp"
 
 namespace sluice::agentlib::publisher_test {
@@ -126,6 +127,46 @@ TEST_F(PublisherTest, TheWaitIsLimitedAndEndsBeforeADeadline) {
   const auto publication = publisher_.publish({"t=2"}, std::move(options), world_.now_ns);
   run(Far::kStalls, 200);
   EXPECT_THAT(publication->silent_routers, ElementsAre("far"));
+}
+
+// The lease of a value has expired, and its lookup gets no answer.
+class OverdueLookupTest : public PublisherTest {
+ protected:
+  OverdueLookupTest() {
+    enqueue("t=1");
+    run(Far::kAnswers, 2000);
+    publication_ = publisher_.publish({"t=1"}, RecordOptions(), world_.now_ns);
+  }
+  void withhold_answers(bool is_router_running, std::uint64_t ms) {
+    const std::string reply =
+        ProtobufWriter().bytes(20, ProtobufWriter().number(10, 1).take()).take();
+    const std::string overdue = ProtobufWriter().number(5, 1).take();
+    const ResolveReply pending = read_resolve_reply(reply).value();
+    for (const std::uint64_t end_ns = world_.now_ns + (ms * kNsPerMs); world_.now_ns < end_ns;
+         world_.step(world_.now_ns + kNsPerMs)) {
+      publisher_.advance(world_.now_ns);
+      while (const auto request = session_.selectors().next(1000, lookups_, world_.now_ns))
+        if (is_router_running && request->fields.ends_with(overdue))
+          session_.selectors().take(pending, request->sequence, world_.now_ns);
+    }
+  }
+
+  std::shared_ptr<Publication> publication_;
+};
+
+TEST_F(OverdueLookupTest, ARouterThatWaitsForAnotherIsNotSilent) {
+  withhold_answers(true, 1500);
+  run(Far::kIsDown, 300);
+  EXPECT_THAT(publication_->silent_routers, ElementsAre("far"));
+  EXPECT_EQ(publication_->outcomes.at(subscriber_).reason, SLUICE_OK);
+}
+
+TEST_F(OverdueLookupTest, ARouterThatStopsWhileItWaitsIsSilentASecondLater) {
+  withhold_answers(true, 500);
+  withhold_answers(false, 800);
+  EXPECT_THAT(publication_->silent_routers, ElementsAre());
+  withhold_answers(false, 200);
+  EXPECT_THAT(publication_->silent_routers, ElementsAre("10.0.0.1:7600"));
 }
 
 // Many records are queued after the router's permission to batch them has expired.
